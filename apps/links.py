@@ -7,7 +7,7 @@ from django.http import HttpResponse
 
 
 def absolute(path: str = "") -> str:
-    """`path` below CHAOSBOARD_URL, or else below the address at which the dashboard last started.
+    """Returns the URL of `path` below CHAOSBOARD_URL, or else below where the dashboard last started.
 
     The address is read each time, since a worker may outlive a restart on another port.
     """

@@ -86,7 +86,7 @@ def read_answer(response: httpx.Response) -> Any:
 
 
 def _error_of_other_server(response: httpx.Response) -> EngineError:
-    """A redirect is not followed, so that the token goes only where the user has sent it."""
+    """Returns the error for an answer that is not the API's. No redirect is followed, to protect the token."""
     location = response.headers.get("location", "").partition("?")[0].partition(PREFIX)[0]
     what = (
         f"answered with a redirect to `{location}`"

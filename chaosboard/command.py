@@ -43,13 +43,13 @@ def main() -> int:
     terminal.protect()
     if entries := os.environ.get("PYTHONPATH"):  # child processes start in another directory
         os.environ["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, entries.split(os.pathsep)))
-    if name == "assess" and (for_service := _of_stored_service(arguments)):
-        return _board("manage", [name, *for_service])
-    if name == "run" and (for_experiment := _of_exported_experiment(arguments)):
-        return _board("manage", ["run_experiment", *for_experiment])
+    if name == "assess" and (for_service := _arguments_for_stored_service(arguments)):
+        return _run_dashboard_command("manage", [name, *for_service])
+    if name == "run" and (for_experiment := _arguments_for_exported_experiment(arguments)):
+        return _run_dashboard_command("manage", ["run_experiment", *for_experiment])
     asks_for_mcp_help = name == "mcp" and arguments in (["-h"], ["--help"])  # it has no parser of its own
     if name in OF_BOARD and not asks_for_mcp_help:
-        return _board(name, arguments)
+        return _run_dashboard_command(name, arguments)
     crash.exit_inconclusive()
     os.environ["CHAOSBOARD_STATE"] = str(_state_of_board())
     mostly_imports = name == "list" or (name == "run" and "--dry-run" in arguments)
@@ -60,7 +60,7 @@ def main() -> int:
 
 
 def _render_pdf(*parts: Any) -> bytes:
-    """Loads the dashboard's renderer without a database, and leaves no trace of a dashboard in the state directory."""
+    """Renders a terminal assessment's PDF with Django, without a database or files in the state directory."""
     from tempfile import TemporaryDirectory
 
     import django
@@ -79,8 +79,8 @@ def _render_pdf(*parts: Any) -> bytes:
     return terminal_paper.render_pdf(*parts)
 
 
-def _of_stored_service(arguments: list[str]) -> list[str]:
-    """The arguments for the board's `assess`; none where they name a file, which the engine assesses by itself."""
+def _arguments_for_stored_service(arguments: list[str]) -> list[str]:
+    """Returns the arguments for the dashboard's `assess`, or none if they name a file or a URL."""
     from argparse import ArgumentParser
 
     from engine.run.commands.assess_arguments import add_arguments
@@ -103,12 +103,12 @@ def _of_stored_service(arguments: list[str]) -> list[str]:
 
 
 def _is_path(text: str) -> bool:
-    """ENVIRONMENT/NAME is a service, unless the present directory has a folder with the environment's name."""
+    """Returns whether the argument is a file. ENVIRONMENT/NAME is one only if such a folder exists here."""
     is_in_folder = "/" in text and os.path.isdir(text.partition("/")[0] or "/")
     return is_in_folder or text.lower().endswith(FILE_ENDINGS) or os.path.isfile(text)
 
 
-def _of_exported_experiment(arguments: list[str]) -> list[str]:
+def _arguments_for_exported_experiment(arguments: list[str]) -> list[str]:
     """Returns the arguments for `run_experiment`, if they name a file without services on a dashboard's host."""
     from argparse import ArgumentParser
 
@@ -138,7 +138,7 @@ def _of_exported_experiment(arguments: list[str]) -> list[str]:
 
 
 def _state_of_board() -> Path:
-    """Also reads the board's `.env`. A wrong line is only named, so that `heal` and `halt` still work."""
+    """Returns the dashboard's state directory. A wrong line in `.env` only warns, so that `halt` still works."""
     from chaosboard.paths import STATE, UNREAD
 
     for problem in UNREAD:
@@ -151,7 +151,7 @@ def _forget_other_projects() -> None:
         os.environ.pop(variable, None)
 
 
-def _board(name: str, arguments: list[str]) -> int:
+def _run_dashboard_command(name: str, arguments: list[str]) -> int:
     _forget_other_projects()
     from chaosboard.paths import STATE
 

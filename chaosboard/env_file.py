@@ -40,7 +40,7 @@ def read(data: bytes, environ: Mapping[str, str]) -> tuple[dict[str, str], list[
 
 
 def _resolve_value(setting: Setting, known: Mapping[str, str]) -> str:
-    """Raises ValueError, which says what to correct."""
+    """Returns the setting's value with its variables filled in. Raises ValueError with what to correct."""
     name, value = setting.name, setting.value
     if value is None and name in known:
         return known[name]

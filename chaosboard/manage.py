@@ -13,7 +13,7 @@ from engine.state import keep_private
 
 
 def main(argv: list[str]) -> None:
-    """`argv` begins with the program's name, as usage lines show it."""
+    """Runs a Django command. `argv` begins with the program's name, as usage lines show it."""
     terminal.protect()
     os.environ.setdefault("DJANGO_SETTINGS_MODULE", "chaosboard.settings")
     keep_private(STATE)
@@ -40,7 +40,7 @@ def _keep_colors() -> None:
     colorize = termcolors.colorize
 
     def colorize_escaped(text: object = "", opts: Any = (), **colors: Any) -> str:
-        return terminal.trusted(colorize(terminal.escape(str(text or "")), opts, **colors))
+        return terminal.mark_as_trusted(colorize(terminal.escape(str(text or "")), opts, **colors))
 
     termcolors.colorize = colorize_escaped
 

@@ -26,7 +26,7 @@ from apps.monitors.models import Heartbeat, Incident, RoleChange
 from apps.runs.models import Figures, Injection, Run
 from apps.targets.models import Node, Target
 from engine import VERSION
-from engine.state import halted
+from engine.state import current_halt
 
 Samples = Mapping[tuple[str, ...], float]
 _NODE_GAUGES = {  # by the field of `_nodes.Figures`
@@ -44,7 +44,7 @@ class Board:
 
     def collect(self) -> Iterator[GaugeMetricFamily]:
         yield _gauge("info", "The version of chaosboard.", ["version"], {(VERSION,): 1})
-        halt = halted(settings.CHAOSBOARD_STATE)
+        halt = current_halt(settings.CHAOSBOARD_STATE)
         yield _gauge("halted", "Whether all experiments are halted.", [], {(): float(halt is not None)})
         parts = {(part.name,): float(part.state == board_state.OK) for part in board_state.latest.get().parts}
         yield _gauge("part_ok", "Whether a part of chaosboard works.", ["part"], parts)

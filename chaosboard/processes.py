@@ -4,10 +4,10 @@ from contextlib import suppress
 
 import psutil
 
-from engine.host.marked import alive, launch, marked, stop
+from engine.host.marked import find_processes, is_alive, launch, stop
 from engine.state import PART
 
-__all__ = ["alive", "launch", "marked", "part", "stop"]
+__all__ = ["find_processes", "is_alive", "launch", "part", "stop"]
 
 
 def part(process: psutil.Process) -> str:

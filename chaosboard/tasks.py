@@ -35,9 +35,9 @@ TICKS = (
     searches.tick,
     assessments.tick,
     from_terminal.tick,
-    finding_list.catch_up,
+    finding_list.store_unread_runs,
     joining.catch_up,
-    run_details.catch_up,
+    run_details.copy_missing_details,
     validity.check_oldest,
     runs.tick,
 )

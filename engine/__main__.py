@@ -316,7 +316,7 @@ def _clean_hosts(arguments: Any) -> int:
     for record in undo.records(folder):
         host = record.node["driver"]["ssh"]["host"] if record.driver == "ssh" else None
         if host in hosts and undo.expired(folder, record) and (healed := undo.heal(folder, record.id)):
-            print(f"{host}: {record.line}: {words.shown(healed.state)}, {healed.text}")
+            print(f"{host}: {record.line}: {words.display_word(healed.state)}, {healed.text}")
     return cleaning.clean_hosts(arguments)
 
 

@@ -28,19 +28,19 @@ REFERENCES = (SEALED, FROM_ENVIRONMENT, FROM_FILE)
 
 
 def seal(text: str) -> str:
-    """The text as it may be stored; a reference, and an empty text, stay as they are."""
+    """Encrypts a secret so that it can be stored. A reference or an empty text stays as it is."""
     if not text or text.startswith(REFERENCES):
         return text
-    return SEALED + base64.urlsafe_b64encode(_cipher(_key()).encrypt(text.encode(), None)).decode()
+    return SEALED + base64.urlsafe_b64encode(_cipher(_seal_key()).encrypt(text.encode(), None)).decode()
 
 
 def fingerprint(secret: str) -> str:
-    """Eight characters that are equal on hosts with the same key and the same `secret`, and reveal neither."""
-    return hmac.digest(_key(), secret.encode(), "sha256").hex()[:8]
+    """Returns eight characters that are equal for the same key and `secret`, and reveal neither."""
+    return hmac.digest(_seal_key(), secret.encode(), "sha256").hex()[:8]
 
 
 def references(value: object) -> Iterator[str]:
-    """The texts in `value`, also within lists and mappings, that name a secret of this host."""
+    """Yields each `env:NAME` and `file:PATH` in `value`, also within lists and mappings."""
     if isinstance(value, str):
         if value.startswith((FROM_ENVIRONMENT, FROM_FILE)):
             yield value
@@ -50,7 +50,7 @@ def references(value: object) -> Iterator[str]:
 
 
 def reveal(stored: str) -> str:
-    """The text behind what `seal` made, for the moment of a login. Raises Refused with what is missing."""
+    """Returns the secret behind a sealed text or a reference. Raises Refused if it is unavailable."""
     if stored.startswith(FROM_ENVIRONMENT):
         name = stored.removeprefix(FROM_ENVIRONMENT)
         if name in state.SECRETS:
@@ -83,7 +83,7 @@ def reveal(stored: str) -> str:
 
 
 def may_hold_own_secret(path: Path) -> bool:
-    """Whether the file may hold a secret of chaosboard: in its state directory, its settings, or of its processes."""
+    """Returns whether the file is in chaosboard's state directory, is its settings, or is in /proc."""
     real, root = Path(os.path.realpath(path)), state.root().resolve()
     if real.is_relative_to(root):
         return not any(real.is_relative_to(root / folder) for folder in OF_LABS)
@@ -95,7 +95,7 @@ def _unseal(stored: str) -> str:
 
     try:
         sealed = base64.urlsafe_b64decode(stored.removeprefix(SEALED))
-        return str(_cipher(_key()).decrypt(sealed, None), "utf-8")
+        return str(_cipher(_seal_key()).decrypt(sealed, None), "utf-8")
     except (InvalidTag, ValueError):
         raise Refused(
             "A stored password was encrypted with a different key.",
@@ -104,35 +104,35 @@ def _unseal(stored: str) -> str:
 
 
 def seal_data(folder: Path, data: dict[str, Any]) -> dict[str, Any]:
-    """JSON data as it may be stored in a state directory. Its own key opens it, whatever the environment then."""
+    """Encrypts JSON data with the state directory's own key, whatever the environment says."""
     if not data or is_sealed(data):
         return data
-    sealed = _Hashed(_file_key(folder)).encrypt(json.dumps(data).encode())
+    sealed = _HashCipher(_file_key(folder)).encrypt(json.dumps(data).encode())
     return {"sealed": base64.b64encode(sealed).decode()}
 
 
 def reveal_data(folder: Path, data: dict[str, Any]) -> dict[str, Any]:
-    """The data behind what `seal_data` made; as it stands where the state directory has another key now."""
+    """Decrypts what `seal_data` made. The data stays sealed if the directory has another key now."""
     if not is_sealed(data):
         return data
     try:
-        revealed: dict[str, Any] = json.loads(_decrypted(_file_key(folder), data["sealed"]))
+        revealed: dict[str, Any] = json.loads(_decrypt_cached(_file_key(folder), data["sealed"]))
     except ValueError:
         return data
     return revealed
 
 
 @lru_cache(maxsize=256)
-def _decrypted(key: bytes, sealed: str) -> bytes:
-    """Kept, because the warden reads the records of all active faults many times a second."""
-    return _Hashed(key).decrypt(base64.b64decode(sealed))
+def _decrypt_cached(key: bytes, sealed: str) -> bytes:
+    """Decrypts with a cache, since the warden reads all active faults' records many times a second."""
+    return _HashCipher(key).decrypt(base64.b64decode(sealed))
 
 
 def is_sealed(data: dict[str, Any]) -> bool:
     return data.keys() == {"sealed"}
 
 
-class _Hashed:
+class _HashCipher:
     """The construction of AES-SIV with SHA-2 and SHAKE256 in place of AES, which Python does not have itself."""
 
     def __init__(self, key: bytes) -> None:
@@ -141,29 +141,29 @@ class _Hashed:
 
     def encrypt(self, data: bytes) -> bytes:
         tag = hmac.digest(self._check, data, "sha256")
-        return tag + self._masked(tag, data)
+        return tag + self._xor_with_keystream(tag, data)
 
     def decrypt(self, sealed: bytes) -> bytes:
-        """Raises ValueError for what was not made with this key."""
-        tag, data = sealed[:32], self._masked(sealed[:32], sealed[32:])
+        """Returns the plain data. Raises ValueError if it was not encrypted with this key."""
+        tag, data = sealed[:32], self._xor_with_keystream(sealed[:32], sealed[32:])
         if not hmac.compare_digest(tag, hmac.digest(self._check, data, "sha256")):
             raise ValueError
         return data
 
-    def _masked(self, tag: bytes, data: bytes) -> bytes:
+    def _xor_with_keystream(self, tag: bytes, data: bytes) -> bytes:
         mask = hashlib.shake_256(self._mask + tag).digest(len(data))
         return (int.from_bytes(data) ^ int.from_bytes(mask)).to_bytes(len(data))
 
 
-def _key() -> bytes:
-    """64 bytes: of $CHAOSBOARD_SEAL_KEY, or of the state directory."""
+def _seal_key() -> bytes:
+    """Returns a key of 64 bytes, derived from $CHAOSBOARD_SEAL_KEY or the state directory's key file."""
     if given := os.environ.get(KEY):
         return hashlib.sha512(given.encode()).digest()
     return _file_key(state.root())
 
 
 def _file_key(folder: Path) -> bytes:
-    """64 bytes of the file `seal.key` in a state directory, which is made once."""
+    """Returns a key of 64 bytes, derived from the folder's `seal.key`, which is created if missing."""
     path = folder / "seal.key"
     try:
         return hashlib.sha512(path.read_bytes()).digest()
@@ -174,7 +174,7 @@ def _file_key(folder: Path) -> bytes:
 
 @lru_cache(maxsize=4)
 def _cipher(key: bytes) -> Any:
-    """cryptography's AESSIV, imported here because remote hosts have none."""
+    """Returns cryptography's AESSIV. It is imported here because remote hosts lack the library."""
     from cryptography.hazmat.primitives.ciphers.aead import AESSIV
 
     return AESSIV(key)

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from engine.records.causes import Cause, Reason, cause_of, reworded
+from engine.records.causes import Cause, Reason, cause_of, with_same_cause
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ class EngineError(Exception):
 
     def __init__(self, message: str, remedy: str = "", *, fix: Fix | None = None) -> None:
         text = f"{message} {remedy}".strip()
-        super().__init__(reworded(message, text) if isinstance(message, Reason) else text)
+        super().__init__(with_same_cause(message, text) if isinstance(message, Reason) else text)
         self.message = message
         self.remedy = remedy
         self.fix = fix
@@ -89,7 +89,7 @@ class TimedOut(Unreachable):
 
 
 def suggest(name: object, known: Iterable[str]) -> str:
-    """For the error about an unknown name: the `known` names, and the one that it resembles."""
+    """Returns the end of an error about an unknown name: the known names, and the most similar one."""
     names = list(known)
     near = difflib.get_close_matches(str(name).replace("_", "-").lower(), names, 1, 0.7)
     near = near or difflib.get_close_matches(str(name), names, 1, 0.7)
@@ -97,7 +97,7 @@ def suggest(name: object, known: Iterable[str]) -> str:
 
 
 def shape(value: object) -> str:
-    """For the error about a value of the wrong shape: `a list`, never the value, which may hold a password."""
+    """Names the type of a value for an error, as in `a list`. The value itself may hold a password."""
     if isinstance(value, Mapping):
         return "a mapping"
     if isinstance(value, list | tuple):
@@ -113,7 +113,7 @@ _SENT: dict[str, type[EngineError]] = {"Refused": Refused, "Unreachable": Unreac
 
 
 def to_answer(error: EngineError) -> dict[str, str]:
-    """The error as the JSON that a remote engine sends in place of an answer."""
+    """Returns the error as the JSON that a remote engine sends in place of an answer."""
     kind = next((name for name, sent in _SENT.items() if isinstance(error, sent)), "")
     answer = {"error": error.message, "remedy": error.remedy, "kind": kind}
     cause = cause_of(error.message)

@@ -44,7 +44,7 @@ def param(
     nested: type | None = None,
     kw_only: bool = False,
 ) -> Any:
-    """A dataclass field that is a parameter; without `default` it is required.
+    """Declares a dataclass field as a parameter of a plug-in. Without `default` it is required.
 
     `unit` is duration (stored in seconds), rate (per second), size (bytes), share (0 to 1), names or paths. Names are a
     list that may also be written as one name, as a number, or with commas. Paths keep the commas within them. Any other
@@ -107,24 +107,24 @@ class Parameter:
         if self.kind in units.TABLES:
             return units.parse(value, self.kind)
         if self.kind == "yes-no":
-            return self._yes_no(value)
+            return self._read_yes_no(value)
         if self.kind == "integer":
-            return self._integer(value)
+            return self._read_integer(value)
         if self.kind == "number":
-            return self._number(value)
+            return self._read_number(value)
         if self.kind == "list":
-            return self._list(value)
+            return self._read_list(value)
         if self.kind == "names":
-            return self._names(value)
+            return self._read_names(value)
         if self.kind == "paths":
-            return [path for item in self._list(value) for path in re.split(r",(?=\*|$)", item) if path]
+            return [path for item in self._read_list(value) for path in re.split(r",(?=\*|$)", item) if path]
         if self.kind == "mapping":
-            return self._mapping(value)
+            return self._read_mapping(value)
         if isinstance(value, list | dict):
             raise ValueError(f"must be a string, not {shape(value)}")
         return credentials.seal(str(value)) if self.secret else str(value)
 
-    def _yes_no(self, value: object) -> bool:
+    def _read_yes_no(self, value: object) -> bool:
         texts = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False, "": False}
         if isinstance(value, bool):
             return value
@@ -132,7 +132,7 @@ class Parameter:
             raise ValueError(f"{value!r} is neither yes nor no")
         return texts[str(value).lower()]
 
-    def _integer(self, value: object) -> int:
+    def _read_integer(self, value: object) -> int:
         try:
             if isinstance(value, bool | float) and not float(value).is_integer():
                 raise ValueError
@@ -140,7 +140,7 @@ class Parameter:
         except ValueError:
             raise ValueError(f"{value!r} is not a whole number") from None
 
-    def _number(self, value: object) -> float:
+    def _read_number(self, value: object) -> float:
         try:
             number = float(str(value))
         except ValueError:
@@ -149,7 +149,7 @@ class Parameter:
             raise ValueError(f"{value!r} is not a number")
         return number
 
-    def _list(self, value: object) -> list[str]:
+    def _read_list(self, value: object) -> list[str]:
         if isinstance(value, str):
             import shlex
 
@@ -161,16 +161,16 @@ class Parameter:
             raise ValueError(f"must be a list, not {shape(value)}")
         return [str(item) for item in value]
 
-    def _names(self, value: object) -> list[str]:
+    def _read_names(self, value: object) -> list[str]:
         if isinstance(value, int) and not isinstance(value, bool):
             return [str(value)]
         if not isinstance(value, str | list | tuple):
             raise ValueError(f"must be names or a number, not {value!r}")
         if self.name == "nodes" and not isinstance(value, str):  # the name of a node may have a comma
-            return [name for item in self._list(value) if (name := item.strip(", "))]
-        return [name for item in self._list(value) for part in item.split(",") if (name := part.strip())]
+            return [name for item in self._read_list(value) if (name := item.strip(", "))]
+        return [name for item in self._read_list(value) for part in item.split(",") if (name := part.strip())]
 
-    def _mapping(self, value: object) -> Json:
+    def _read_mapping(self, value: object) -> Json:
         if isinstance(value, str):
             from engine.formats import document  # a form sends a mapping as one line of YAML
 
@@ -183,7 +183,7 @@ class Parameter:
         return {str(key): item for key, item in value.items()}
 
     def show(self, value: Any) -> Any:
-        """`value` as a person or a file writes it."""
+        """Returns `value` as a person or a file writes it, such as `100ms` for 0.1."""
         if value is not None and self.kind in units.TABLES:
             return units.show(value, self.kind)
         return value
@@ -193,14 +193,16 @@ _KNOWN: dict[type, tuple[Parameter, ...]] = {}
 
 
 def parameters(cls: type) -> tuple[Parameter, ...]:
-    """The parameters of a dataclass, in the order of its fields."""
+    """Returns the parameters of a dataclass, in the order of its fields."""
     if cls not in _KNOWN:
         hints = typing.get_type_hints(cls)
-        _KNOWN[cls] = tuple(_parameter(f, hints[f.name]) for f in dataclasses.fields(cls) if f.init)
+        _KNOWN[cls] = tuple(
+            _parameter_from_field(f, hints[f.name]) for f in dataclasses.fields(cls) if f.init
+        )
     return _KNOWN[cls]
 
 
-def _parameter(f: "dataclasses.Field[Any]", hint: Any) -> Parameter:
+def _parameter_from_field(f: "dataclasses.Field[Any]", hint: Any) -> Parameter:
     arguments = typing.get_args(hint)
     optional = isinstance(hint, types.UnionType) and type(None) in arguments
     if optional:
@@ -242,10 +244,10 @@ class Privilege:
 
 
 def privileges(instance: Any, where: str = "") -> list[Privilege]:
-    """The privileges that the parameters of a plug-in take, each with its place."""
+    """Lists what a plug-in's parameters make chaosboard do with its own rights, each with its place."""
     taken = []
     for p in parameters(type(instance)):
-        value, place = getattr(instance, p.name), _join(where, p.name)
+        value, place = getattr(instance, p.name), _join_path(where, p.name)
         if p.privilege == "ca" and value == "system":  # names no file
             continue
         if p.privilege and value and value != p.default:
@@ -257,12 +259,12 @@ def privileges(instance: Any, where: str = "") -> list[Privilege]:
 
 
 def with_parameters(plug_in: Any) -> Any:
-    """`{name: {}}` for a plug-in that is written by its name alone; anything else as it is."""
+    """Turns a plug-in that is written by its name alone into `{name: {}}`. Anything else stays."""
     return {plug_in: {}} if isinstance(plug_in, str) and re.fullmatch(r"[\w -]+", plug_in) else plug_in
 
 
 def build(cls: type[T], values: object, where: str = "") -> T:
-    """An instance of `cls` from a mapping of texts or values; raises BadInput naming every problem."""
+    """Builds `cls` from a mapping of texts or values. Raises BadInput that names every problem."""
     if values is None:
         values = {}
     if not isinstance(values, Mapping):
@@ -271,35 +273,35 @@ def build(cls: type[T], values: object, where: str = "") -> T:
     problems, read = [], {}
     for key in values:
         if key not in known:
-            problems.append(Problem(_join(where, key), f"unknown parameter; {suggest(key, known)}"))
+            problems.append(Problem(_join_path(where, key), f"unknown parameter; {suggest(key, known)}"))
     for name, parameter in known.items():
         if name not in values:
             if parameter.required:
                 problems.append(
-                    Problem(_join(where, name), f"is missing: {parameter.help or 'needs a value'}")
+                    Problem(_join_path(where, name), f"is missing: {parameter.help or 'needs a value'}")
                 )
             continue
         try:
             read[name] = parameter.read(values[name])
             if parameter.nested and read[name]:
-                checked = dump(build(parameter.nested, read[name], _join(where, name)), defaults=True)
+                checked = dump(build(parameter.nested, read[name], _join_path(where, name)), defaults=True)
                 read[name] = {key: checked[key] for key in read[name]}
         except BadInput as error:
             problems += error.problems
         except ValueError as error:
-            problems.append(Problem(_join(where, name), str(error)))
+            problems.append(Problem(_join_path(where, name), str(error)))
     if problems:
         raise BadInput(problems)
     try:
         return cls(**read)
     except BadParameter as error:
-        raise BadInput([Problem(_join(where, error.name), str(error))]) from None
+        raise BadInput([Problem(_join_path(where, error.name), str(error))]) from None
     except ValueError as error:
         raise BadInput([Problem(where, str(error))]) from None
 
 
 def dump(instance: Any, *, defaults: bool = False) -> Json:
-    """What `build` reads back; parameters at their default are left out unless `defaults`."""
+    """Returns the parameters as `build` reads them. Default values are left out unless `defaults`."""
     result = {}
     for p in parameters(type(instance)):
         value = getattr(instance, p.name)
@@ -309,7 +311,7 @@ def dump(instance: Any, *, defaults: bool = False) -> Json:
 
 
 def schema(cls: type) -> Json:
-    """A JSON schema of the parameters."""
+    """Returns the JSON schema of a plug-in's parameters."""
     types_of = {
         "integer": "integer",
         "number": "number",
@@ -344,5 +346,5 @@ def schema(cls: type) -> Json:
     }
 
 
-def _join(where: str, name: object) -> str:
+def _join_path(where: str, name: object) -> str:
     return f"{where}.{name}" if where else str(name)

@@ -48,21 +48,22 @@ class Registry(Generic[T]):
 
     @cached_property
     def modules(self) -> dict[str, str]:
-        """The module of each built-in member, by the member's name."""
+        """Returns the module of each built-in member, by the member's name."""
         own = [
             module
             for module in plugins.find_modules(self.package)
             if module.removeprefix(f"{self.package}.").split(".")[1:] in ([], [self.part])
         ]
-        return {self._name_module(module): module for module in own} | stores.find_parts(self.part)
+        return {self._member_name(module): module for module in own} | stores.find_parts(self.part)
 
     def _find_foreign_files(self) -> Iterable[plugins.EntryPoint]:
         return stores.find_foreign_parts(self.part) if self._has_foreign_stores else ()
 
-    def _name_module(self, module: str) -> str:
+    def _member_name(self, module: str) -> str:
         return module.removesuffix(f".{self.part}").rpartition(".")[2].replace("_", "-")
 
     def _class_in(self, module: ModuleType) -> type[T]:
+        """Returns the module's one public subclass of the base. Raises TypeError without exactly one."""
         classes = [
             value
             for value in vars(module).values()
@@ -76,12 +77,14 @@ class Registry(Generic[T]):
         return classes[0]
 
     def _accept(self, name: str, found: object) -> type[T]:
-        """The class that an entry point names, if every page and command can use it. Raises Unfit."""
+        """Checks and returns the class that another package's entry point names. Raises Unfit."""
         cls = self._class_in(found) if isinstance(found, ModuleType) else found
         if not (isinstance(cls, type) and issubclass(cls, self.base)):
             raise plugins.Unfit(f"it is not a subclass of {self.package}.{self.base.__name__}")
         missing = {*getattr(cls, "__abstractmethods__", ())}
-        missing |= {key for key in inspect.get_annotations(self.base) if not _has(cls, key)}
+        missing |= {
+            key for key in inspect.get_annotations(self.base) if not _has_attribute_or_field(cls, key)
+        }
         if any(isinstance(value, dataclasses.Field) for value in vars(cls).values()):
             missing.add("@dataclass(frozen=True)")
         if missing:
@@ -93,7 +96,7 @@ class Registry(Generic[T]):
         return cls
 
     def built_in(self) -> list[str]:
-        """The names of the files, without a look at other packages."""
+        """Returns the names of the built-in members, without a look at other packages."""
         return sorted(self.modules)
 
     def names(self) -> list[str]:
@@ -112,7 +115,7 @@ class Registry(Generic[T]):
         return built_in or (isinstance(name, str) and self.foreign.get(name) is not None)
 
     def get(self, name: str, where: str = "", line: int | None = None) -> type[T]:
-        """The class called `name`; raises BadInput at `where` with the known names."""
+        """Returns the class called `name`. Raises BadInput at `where`, with the known names."""
         if name in self._members:
             return self._members[name]
         if name in self.modules:
@@ -125,12 +128,12 @@ class Registry(Generic[T]):
         raise BadInput([Problem(where, message, line)])
 
     def name_of(self, cls: type) -> str:
-        return self._foreign_names.get(cls) or self._name_module(cls.__module__)
+        return self._foreign_names.get(cls) or self._member_name(cls.__module__)
 
     def entry_point(self, name: str) -> plugins.EntryPoint | None:
-        """Where a member of another package comes from; None for a built-in or unknown one."""
+        """Returns the entry point of another package's member, or None for a built-in or unknown one."""
         return None if name in self.modules else self.foreign.entry(name)
 
 
-def _has(cls: Any, key: str) -> bool:
+def _has_attribute_or_field(cls: Any, key: str) -> bool:
     return hasattr(cls, key) or key in {field.name for field in dataclasses.fields(cls)}

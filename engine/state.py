@@ -62,7 +62,7 @@ class Halt:
 
 
 def root() -> Path:
-    """$CHAOSBOARD_STATE, or else the user's data directory if installed, and `var` in the current directory if not."""
+    """Returns the state directory: $CHAOSBOARD_STATE, the user's data directory if installed, or `var`."""
     default = installation.default_state if installation.INSTALLED else lambda: "var"
     return Path(os.environ.get("CHAOSBOARD_STATE") or default()).absolute()
 
@@ -81,14 +81,14 @@ def keep_private(root: Path) -> None:
 
 
 def usual_umask() -> int:
-    """The umask for processes that chaosboard starts for people: the one that it was started with; -1 where unknown."""
+    """Returns the umask that chaosboard was started with, for processes that it starts; -1 if unknown."""
     return int(os.environ.get(UMASK, "-1"), 8)
 
 
 def reachable(path: Path) -> Path:
-    """The directory `path`, empty at first, outside of the state directory, so that other users can reach it.
+    """Makes `path` a link to a directory outside the state directory, and returns that directory.
 
-    `path` is a link to it.
+    Other users can reach it there. It is empty at first.
     """
     if path.is_dir() and not path.is_symlink():
         with contextlib.suppress(OSError):
@@ -106,7 +106,7 @@ def reachable(path: Path) -> Path:
 
 
 def state_id(root: Path) -> str:
-    """Twelve characters that name a state directory where its path would be too long, as in kernel rules."""
+    """Returns twelve characters that name a state directory where its path is too long, as in rules."""
     return hashlib.sha256(os.fsencode(os.path.realpath(root))).hexdigest()[:12]
 
 
@@ -115,25 +115,25 @@ def write(path: Path, data: Any, *, room: int = 0) -> None:
 
     With `room`, later writes succeed on a full disk, if they need at most so many bytes more than the first one.
     """
-    _replace(path, json.dumps(data, indent=1).encode(), sync=True, room=room)
+    _replace_atomically(path, json.dumps(data, indent=1).encode(), sync=True, room=room)
 
 
 def write_quickly(path: Path, text: str, *, room: int = 0) -> None:
-    """As `write`, but without waiting for the disk: for what is worthless after a reboot."""
-    _replace(path, text.encode(), sync=False, room=room)
+    """Replaces a file atomically without waiting for the disk, for data that a reboot makes useless."""
+    _replace_atomically(path, text.encode(), sync=False, room=room)
 
 
 def write_once(path: Path, text: str) -> None:
     """Writes a file that only its owner reads, unless it exists: of several writers at once, one wins."""
-    scratch = _scratch(path)
-    _replace(scratch, text.encode(), sync=True)
+    scratch = _scratch_path(path)
+    _replace_atomically(scratch, text.encode(), sync=True)
     with contextlib.suppress(FileExistsError):
         os.link(scratch, path)
     scratch.unlink()
 
 
 def read(path: Path) -> Any:
-    """The JSON in `path`, or None where there is no such file."""
+    """Returns the JSON in `path`, or None if there is no such file."""
     try:
         return json.loads(path.read_bytes())
     except FileNotFoundError:
@@ -141,20 +141,20 @@ def read(path: Path) -> Any:
 
 
 def reserve(path: Path, size: int) -> None:
-    """Takes disk space for the next content of `path`, up to `size` bytes: a spare file that will take its place."""
+    """Creates a spare file of `size` bytes, so that the next write of `path` succeeds on a full disk."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    _create(_spare(path), b" " * size, sync=True)
+    _create_file(_spare_path(path), b" " * size, sync=True)
 
 
 def remove(path: Path) -> None:
     """Removes a file with its spare one; idempotent."""
     path.unlink(missing_ok=True)
-    _spare(path).unlink(missing_ok=True)
+    _spare_path(path).unlink(missing_ok=True)
 
 
 def move(path: Path, to: Path, data: Any) -> None:
-    """Puts `data` into the file `to` in the place of `path`; it needs no disk space where `path` has a spare file."""
-    if scratch := _filled_spare(path, json.dumps(data, indent=1).encode(), sync=True):
+    """Replaces the file `path` by the file `to` with `data`. With a spare file it needs no disk space."""
+    if scratch := _fill_spare(path, json.dumps(data, indent=1).encode(), sync=True):
         to.parent.mkdir(parents=True, exist_ok=True)
         os.replace(scratch, to)
     else:
@@ -162,15 +162,16 @@ def move(path: Path, to: Path, data: Any) -> None:
     remove(path)
 
 
-def _replace(path: Path, content: bytes, *, sync: bool, room: int = 0) -> None:
+def _replace_atomically(path: Path, content: bytes, *, sync: bool, room: int = 0) -> None:
+    """Replaces the file in one step, through its spare file if possible. `room` reserves a new spare."""
     try:
-        if scratch := _filled_spare(path, content, sync=sync):
-            _exchange(path, scratch)
+        if scratch := _fill_spare(path, content, sync=sync):
+            _swap_with_spare(path, scratch)
         else:
             size = len(content) + room
             path.parent.mkdir(parents=True, exist_ok=True)
-            scratch = _scratch(path)
-            _create(scratch, content.ljust(size), sync=sync)
+            scratch = _scratch_path(path)
+            _create_file(scratch, content.ljust(size), sync=sync)
             os.replace(scratch, path)
             if room:
                 reserve(path, size)
@@ -182,8 +183,8 @@ def _replace(path: Path, content: bytes, *, sync: bool, room: int = 0) -> None:
         ) from None
 
 
-def _create(path: Path, content: bytes, *, sync: bool) -> None:
-    """Writes a new file, or none."""
+def _create_file(path: Path, content: bytes, *, sync: bool) -> None:
+    """Writes a file that only its owner reads, and removes it again if the write fails."""
     try:
         with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
             file.write(content)
@@ -196,14 +197,14 @@ def _create(path: Path, content: bytes, *, sync: bool) -> None:
         raise
 
 
-def _filled_spare(path: Path, content: bytes, *, sync: bool) -> Path | None:
-    """The spare file of `path` with this content, under a name of its own; None where there is none that is large enough.
+def _fill_spare(path: Path, content: bytes, *, sync: bool) -> Path | None:
+    """Writes `content` into the spare file, and returns its new path, or None if it is missing or too small.
 
     It is overwritten in place, so it needs no disk space; the blanks after the content mean nothing in JSON.
     """
-    scratch = _scratch(path)
+    scratch = _scratch_path(path)
     try:
-        os.rename(_spare(path), scratch)  # of several writers at once, one gets it
+        os.rename(_spare_path(path), scratch)  # of several writers at once, one gets it
     except FileNotFoundError:
         return None
     with open(scratch, "r+b") as file:
@@ -218,21 +219,21 @@ def _filled_spare(path: Path, content: bytes, *, sync: bool) -> Path | None:
     return None
 
 
-def _exchange(path: Path, scratch: Path) -> None:
+def _swap_with_spare(path: Path, scratch: Path) -> None:
     """Puts `scratch` in the place of `path`, whose old file becomes the spare one."""
-    old = _scratch(path)
+    old = _scratch_path(path)
     with contextlib.suppress(OSError):  # there is no file yet, or the file system has no links
         os.link(path, old)
     os.replace(scratch, path)
     with contextlib.suppress(FileNotFoundError):
-        os.replace(old, _spare(path))
+        os.replace(old, _spare_path(path))
 
 
-def _spare(path: Path) -> Path:
+def _spare_path(path: Path) -> Path:
     return path.with_name(f".{path.name}.spare")
 
 
-def _scratch(path: Path) -> Path:
+def _scratch_path(path: Path) -> Path:
     return path.with_name(f".{path.name}.{os.getpid()}.{time.monotonic_ns()}")
 
 
@@ -245,9 +246,10 @@ def _sync_folder(folder: Path) -> None:
 
 
 def lock(path: Path, who: str, *, wait: bool = False, shared: bool = False) -> IO[str] | str:
-    """The lock at `path`, held until the file is closed or this process ends; or the `who` of its holder.
+    """Takes the lock at `path` and returns its open file, or else returns the `who` of its holder.
 
-    With `wait`, it waits until no other process holds the lock. With `shared`, others can share it.
+    The lock is held until the file is closed or this process ends. With `wait`, it waits until no other process holds the
+    lock. With `shared`, others can share it.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
     file = os.fdopen(
@@ -265,9 +267,9 @@ def lock(path: Path, who: str, *, wait: bool = False, shared: bool = False) -> I
 
 
 def is_locked(path: Path, *, shared: bool = False) -> bool:
-    """Whether somebody holds the lock at `path`; a look that others can take at the same time.
+    """Returns whether somebody holds the lock at `path`. Several processes can ask at the same time.
 
-    With `shared`, also whether somebody shares it; of two such looks at once, one sees the other.
+    With `shared`, a shared lock counts too, and of two such checks at once, one sees the other.
     """
     try:
         with open(path, "a", encoding="utf-8") as file:
@@ -285,7 +287,7 @@ def has_dashboard(root: Path) -> bool:
 
 
 def site(root: Path) -> str:
-    """Twelve characters that name a state directory among those of all hosts."""
+    """Returns twelve random characters that identify the state directory among those of all hosts."""
     path = root / "site"
     if not path.exists():
         write_once(path, os.urandom(6).hex())
@@ -293,12 +295,12 @@ def site(root: Path) -> str:
 
 
 def board_runs(root: Path) -> bool:
-    """Whether a board works on this state directory: its supervisor, or parts that were started one by one."""
+    """Returns whether a board uses this state directory: its supervisor, or parts started one by one."""
     return is_locked(root / BOARD_LOCK, shared=True)
 
 
 def keep_room(state: Path) -> None:
-    """Takes disk space for the end of runs on a disk that becomes full meanwhile. An SSH host has no runs."""
+    """Reserves disk space for the end of runs, in case the disk fills up. An SSH host has no runs."""
     if os.environ.get(PART) != FAR and not (state / "reserve").exists():
         with open(os.open(state / "reserve", os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
             os.posix_fallocate(file.fileno(), 0, RESERVE_SIZE)
@@ -318,7 +320,7 @@ def halt(
     False where it was halted already: the first reason stays. On a full disk without room for the text, the file is
     empty, which halts as well. Raises OSError where not even that is possible.
     """
-    if halted(state):
+    if current_halt(state):
         return False
     file = state / "halt"
     try:
@@ -329,21 +331,21 @@ def halt(
 
 
 def prepare_halt(state: Path) -> None:
-    """Takes the disk space that `halt` will need."""
-    if not _spare(state / "halt").exists():
+    """Reserves the disk space that `halt` will need."""
+    if not _spare_path(state / "halt").exists():
         reserve(state / "halt", HALT_SIZE)
 
 
 def resume(state: Path) -> bool:
-    """Lifts the halt; False where there was none."""
+    """Lifts the halt, and returns whether there was one."""
     file = state / "halt"
     was = file.exists()
     remove(file)
     return was
 
 
-def halted(state: Path) -> Halt | None:
-    """The halt that is in force, or None."""
+def current_halt(state: Path) -> Halt | None:
+    """Returns the halt that is in force, or None. An empty or unreadable file halts too."""
     file = state / "halt"
     try:
         data = read(file)
@@ -360,7 +362,7 @@ def halted(state: Path) -> Halt | None:
 
 
 def upload_name(filename: str) -> str:
-    """The name of an uploaded file without its folders. Raises BadInput for one that no disk takes."""
+    """Returns an uploaded file's name without its folders. Raises BadInput if no disk would take it."""
     name = filename.replace("\\", "/").rpartition("/")[2].strip()
     if len(name) > MAX_NAME:
         raise BadInput([Problem("file", f"has a name of {len(name)} characters; at most {MAX_NAME}")])

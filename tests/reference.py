@@ -52,12 +52,15 @@ def _kinds() -> list[str]:
             "Settings to check": _code(each.code for each in managers.safeguards(name) if not each.is_proven),
         }
         rows = [f"- **{title}:** {text}" for title, text in facts.items() if text]
-        parts += [f"## {name}", f"**{kind.label}.** {catalogue.first(type(kind))}", "\n".join(rows)]
+        parts += [f"## {name}", f"**{kind.label}.** {catalogue.first_paragraph(type(kind))}", "\n".join(rows)]
     return parts
 
 
 def _questions() -> list[str]:
-    return [f"## {name}\n\n{inspect.getdoc(question)}" for name, question in questions.in_order().items()]
+    return [
+        f"## {name}\n\n{inspect.getdoc(question)}"
+        for name, question in questions.questions_in_order().items()
+    ]
 
 
 def _lab() -> list[str]:
@@ -75,8 +78,8 @@ def _events() -> list[str]:
 
 def _findings() -> list[str]:
     parts = []
-    for name in sorted(rules.REGISTRY.built_in(), key=lambda name: -rules.named(name).harm):
-        rule = rules.named(name)
+    for name in sorted(rules.REGISTRY.built_in(), key=lambda name: -rules.get_rule(name).harm):
+        rule = rules.get_rule(name)
         fix = rule.fix.format(service="`web`", dependency="`db`")
         meaning, _, rest = (inspect.getdoc(rule) or "").partition("\n\nCause: ")
         cause, _, example = rest.partition("\n\nExample: ")
@@ -157,7 +160,7 @@ def _clients() -> list[str]:
 
 def _selectors() -> list[str]:
     sections = (
-        f"### Selector {name}\n\n{catalogue.first(cls)}\n\n{catalogue.table(parameters(cls))}"
+        f"### Selector {name}\n\n{catalogue.first_paragraph(cls)}\n\n{catalogue.table(parameters(cls))}"
         for name, cls in drivers.selectors().items()
     )
     return ["## Parameters of selectors", *sections]
@@ -181,7 +184,7 @@ def _toxics() -> list[str]:
     rows = [
         (
             f"`{name.replace('-', '_')}`",
-            catalogue.first(cls),
+            catalogue.first_paragraph(cls),
             _code(
                 f"{key}: {json.dumps(value)}"
                 for key, value in (cls.attributes | cls.extra_attributes).items()

@@ -269,7 +269,7 @@ class Torture:
             self.send(signal.SIGCONT, what.removesuffix(" frozen"))
 
     def send(self, number: signal.Signals, part: str) -> None:
-        for process in processes.marked(self.state):
+        for process in processes.find_processes(self.state):
             if processes.part(process) == part:
                 with suppress(psutil.NoSuchProcess):
                     process.send_signal(number)
@@ -291,7 +291,7 @@ class Torture:
         if part == "everything":
             self.board.command.process.kill()
             self.board.command.process.wait()
-        for process in processes.marked(self.state):
+        for process in processes.find_processes(self.state):
             if part in ("everything", processes.part(process)):
                 with suppress(psutil.NoSuchProcess):
                     process.kill()

@@ -33,7 +33,10 @@ class _Column(DeferredAttribute):
 
 
 def per_reader(**columns: Convert) -> Callable[[M], M]:
-    """Decorates a model. Its rows are saved and reloaded with the stored values, whoever asks."""
+    """Returns a model decorator that converts these columns for each reader.
+
+    The rows are still saved and reloaded with the stored values, whoever asks.
+    """
 
     def decorate(model: M) -> M:
         for name, convert in columns.items():

@@ -17,7 +17,10 @@ MAX_KEPT = 20  # forms in a session
 
 
 def shown_once(page: str, secret: str) -> Callable[[View], View]:
-    """Decorates a view. Each rendering of a form has its own CSRF token, which tells a reload from a second click."""
+    """Returns a view decorator that redirects to `page` if a reload sends the same form again.
+
+    Each rendering of a form has its own CSRF token, which tells a reload from a second click.
+    """
 
     def decorate(view: View) -> View:
         @wraps(view)

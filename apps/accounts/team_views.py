@@ -32,7 +32,7 @@ def rename(request: HttpRequest, pk: int) -> HttpResponse:
 def _save(request: HttpRequest, team: Team | None) -> HttpResponse:
     name = request.POST.get("name", "")
     try:
-        with versions.saving(team, versions.sent_by(request)):
+        with versions.lock_unless_stale(team, versions.posted_version(request)):
             saved = teams.save(name, team)
     except versions.Stale:
         return _list_page(request, 409, renamed=team, typed=name)

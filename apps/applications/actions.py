@@ -27,23 +27,25 @@ def propose(request: HttpRequest, pk: int) -> HttpResponse:
     """Plans the application again, and answers with its page. That page asks for this when the map has changed."""
     error = ""
     try:
-        running.propose(proposals.list_of(lookup.of_entry(pk).entry), request.user)
+        running.propose(proposals.list_of(lookup.get_application(pk).entry), request.user)
     except EngineError as refusal:
         error = str(refusal)
     with all_that_is_seen():
-        return views.render_tests(request, lookup.of_entry(pk), is_planned=True, planning_error=error)
+        return views.render_tests(request, lookup.get_application(pk), is_planned=True, planning_error=error)
 
 
 @require_POST
-def choose(request: HttpRequest, pk: int) -> HttpResponse:
+def choose_tests(request: HttpRequest, pk: int) -> HttpResponse:
     """Adds the selected tests, and declines the other proposals that the page has shown."""
-    application = lookup.of_entry(pk)
+    application = lookup.get_application(pk)
     test_list = proposals.list_of(application.entry)
     tests = {offer_value(test): test for test in ListedTest.objects.existing().filter(test_list=test_list)}
     selected = set() if "decline" in request.POST else set(request.POST.getlist("test"))
     added = editing.add(test_list, [test for value, test in tests.items() if value in selected], request.user)
     others = (tests[value] for value in set(request.POST.getlist("offered")) - selected if value in tests)
-    editing.remove(test_list, [test for test in others if test.state == test.State.PROPOSED], request.user)
+    editing.remove_tests(
+        test_list, [test for test in others if test.state == test.State.PROPOSED], request.user
+    )
     if changed := selected - tests.keys():
         messages.error(
             request, f"{count(len(changed), 'test')} changed in the meantime. Review the proposals."
@@ -54,22 +56,22 @@ def choose(request: HttpRequest, pk: int) -> HttpResponse:
 
 
 @require_POST
-def remove(request: HttpRequest, pk: int, test: int) -> HttpResponse:
+def remove_test(request: HttpRequest, pk: int, test: int) -> HttpResponse:
     row = get_object_or_404(ListedTest.objects.existing(), pk=test, test_list__entry=pk)
-    editing.remove(row.test_list, [row], request.user)
+    editing.remove_tests(row.test_list, [row], request.user)
     messages.success(request, f"“{row.title}” taken off the list.")
     return redirect(row.test_list)
 
 
 @require_POST
-def run(request: HttpRequest, pk: int) -> HttpResponse:
+def run_tests(request: HttpRequest, pk: int) -> HttpResponse:
     """Runs the tests that the page has shown: all of its list, or one row."""
-    application = lookup.of_entry(pk)
+    application = lookup.get_application(pk)
     test_list = proposals.list_of(application.entry)
     chosen = [int(key) for key in request.POST.get("tests", "").split() if key.isdecimal() and len(key) < 19]
     try:
         risks = running.find_risks(ListedTest.objects.listed().filter(test_list=test_list, pk__in=chosen))
-        if question := risk.ask(request, risks, application.get_absolute_url()):
+        if question := risk.ask_to_confirm(request, risks, application.get_absolute_url()):
             return question
         version = request.POST.get("version", "")
         assessment = running.start(test_list, by=request.user, chosen=chosen, version=version)
@@ -80,9 +82,9 @@ def run(request: HttpRequest, pk: int) -> HttpResponse:
 
 
 @require_POST
-def place(request: HttpRequest, pk: int) -> HttpResponse:
+def save_placement(request: HttpRequest, pk: int) -> HttpResponse:
     """Saves the zones and hosts of the map's form."""
-    application = lookup.of_entry(pk)
+    application = lookup.get_application(pk)
     form = PlacementForm(application, request.POST)
     if (changed := form.save()) is None:
         with all_that_is_seen():
@@ -92,8 +94,8 @@ def place(request: HttpRequest, pk: int) -> HttpResponse:
 
 
 @require_http_methods(["GET", "HEAD", "POST"])
-def edit(request: HttpRequest, pk: int) -> HttpResponse:
-    application = lookup.of_entry(pk)
+def edit_settings(request: HttpRequest, pk: int) -> HttpResponse:
+    application = lookup.get_application(pk)
     test_list = proposals.list_of(application.entry) if request.method == "POST" else application.test_list
     initial = {name: getattr(test_list.options, name) for name in SETTINGS}
     form = SettingsForm(
@@ -106,7 +108,7 @@ def edit(request: HttpRequest, pk: int) -> HttpResponse:
     status = 400 if form.is_bound else 200
     if form.is_valid():
         try:
-            with versions.saving(test_list, versions.sent_by(request)):
+            with versions.lock_unless_stale(test_list, versions.posted_version(request)):
                 editing.save_name(test_list, form.cleaned_data["name"], request.user)
                 editing.save_objectives(test_list, form.changed_objectives, request.user)
                 editing.save_settings(test_list, form.options, request.user)

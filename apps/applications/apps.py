@@ -11,4 +11,4 @@ class ApplicationsConfig(AppConfig):
         from apps.targets.services import BEFORE_DELETION
 
         NEEDED.append(keeping.needed_runs)
-        BEFORE_DELETION.append(keeping.end_with_service)
+        BEFORE_DELETION.append(keeping.follow_service_deletion)

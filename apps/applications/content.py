@@ -47,7 +47,7 @@ class Row:
 
     @property
     def problem(self) -> str:
-        """Why it can't run now, or ""."""
+        """Returns why the test can't run now, or ""."""
         if self.test.needs_consent:
             return "It now kills or changes more than when it was added. Review it below."
         if self.test.is_foreign:
@@ -64,6 +64,7 @@ class Row:
 
     @property
     def bars(self) -> list[str]:
+        """Returns the CSS class of a bar for each recent verdict, padded with empty bars."""
         verdicts = [BARS[result.verdict] for result in self.state.recent]
         return ["none"] * (states.RECENT - len(verdicts)) + verdicts
 
@@ -101,17 +102,18 @@ def lost_in_words(result: ListedResult) -> str:
 
 
 def offer_value(test: ListedTest) -> str:
+    """Returns the value of the test's checkbox, which changes with what needs consent."""
     return f"{test.pk}:{basis.checksum(test.needed)}"
 
 
-def group_of(test: ListedTest) -> str:
+def group_heading(test: ListedTest) -> str:
     is_of_all = not test.experiment_id and selection.is_of_whole_application(test.question)
     return WHOLE if is_of_all else shown_name(test.subject)
 
 
 @dataclass(frozen=True)
 class Content:
-    """With a `version`, the states are those of that version's results."""
+    """The tests on an application's page. With a `version`, only its results decide their states."""
 
     application: Application
     version: str = ""
@@ -122,12 +124,12 @@ class Content:
         tests = list(ListedTest.objects.existing().filter(test_list=test_list)) if test_list.pk else []
         for test in tests:
             test.test_list = test_list
-        return sorted(tests, key=lambda test: (group_of(test) != WHOLE, group_of(test), test.pk))
+        return sorted(tests, key=lambda test: (group_heading(test) != WHOLE, group_heading(test), test.pk))
 
     @cached_property
     def listed(self) -> list[StateOfTest]:
         listed = (test for test in self._tests if test.state == ListedTest.State.LISTED)
-        return states.of_tests(listed, self.version)
+        return states.states_of_tests(listed, self.version)
 
     @cached_property
     def tally(self) -> Tally:
@@ -135,13 +137,13 @@ class Content:
 
     @cached_property
     def _risks(self) -> dict[int, str]:
-        """A question can pass although it has shown a risk. These are the texts, by the key of the test."""
+        """Returns the risk that each passed test has shown, by the key of the test."""
         passed = (each.result for each in self.listed if each.state == states.PASSED and each.result)
         return {result.test_id: result.text for result in passed if result.text}
 
     @cached_property
     def groups(self) -> list[tuple[str, list[Row]]]:
-        """The rows by the service that fails. Groups with a failed test come first."""
+        """Returns the rows, grouped by the service that fails. Groups with a failed test come first."""
         own = (each for each in self.listed if not each.test.is_foreign)
         failed = [each.result for each in own if each.state == states.FAILED and each.result]
         runs = Run.objects.defer("result", "target_document").in_bulk(
@@ -153,7 +155,7 @@ class Content:
         }
         headlines |= {key: f"Risk: {text}" for key, text in self._risks.items()}
         rows = (Row(each, headlines.get(each.test.pk, "")) for each in self.listed)
-        groups = [(name, list(group)) for name, group in groupby(rows, lambda row: group_of(row.test))]
+        groups = [(name, list(group)) for name, group in groupby(rows, lambda row: group_heading(row.test))]
         return sorted(groups, key=lambda group: all(row.state.state != states.FAILED for row in group[1]))
 
     @cached_property
@@ -162,7 +164,7 @@ class Content:
 
     @property
     def offers(self) -> list[tuple[str, list[Offer]]]:
-        """The proposals and the tests that were taken off, by service. Only a first list is selected in advance."""
+        """Returns the proposed and the removed tests by service. Only a first list is preselected."""
         removed = [
             test for test in self._tests if test.state == ListedTest.State.REMOVED and not test.problem
         ]
@@ -171,19 +173,19 @@ class Content:
             for test in self._tests
             if test in self.proposed or test in removed
         )
-        return [(name, list(own)) for name, own in groupby(offers, lambda offer: group_of(offer.test))]
+        return [(name, list(own)) for name, own in groupby(offers, lambda offer: group_heading(offer.test))]
 
     @cached_property
     def is_first(self) -> bool:
-        """Whether no user has yet chosen among chaosboard's tests."""
+        """Returns whether no user has yet chosen among the proposed tests."""
         return all(test.experiment_id or test.state == ListedTest.State.PROPOSED for test in self._tests)
 
     @property
     def why_proposed(self) -> str:
-        """Names the services that only the proposals are about."""
-        known = {group_of(test) for test in self._tests if test.state != ListedTest.State.PROPOSED}
+        """Returns a phrase that names the services with proposals but no test yet, or ""."""
+        known = {group_heading(test) for test in self._tests if test.state != ListedTest.State.PROPOSED}
         new = list(
-            dict.fromkeys(name for name in map(group_of, self.proposed) if name not in {*known, WHOLE})
+            dict.fromkeys(name for name in map(group_heading, self.proposed) if name not in {*known, WHOLE})
         )
         if not new or len(new) > MAX_NAMED:
             return ""
@@ -224,22 +226,22 @@ class Content:
 
     @cached_property
     def objectives(self) -> list[period.StateOfObjective]:
-        """The RTO, the RPO and the limit on lost writes."""
+        """Returns the states of the RTO, the RPO and the limit on lost writes."""
         with everything():  # another team's service may hold them
             limits = objectives.of_application(self.application.entry)
         return list(period.judge_objectives(self.listed, limits).values())
 
     @property
     def duration(self) -> str:
-        """How long *Run all* took the last time, if the list is as long. Otherwise, how long its plan says."""
+        """Returns how long *Run all* last took with as many tests, or else the plan's estimate."""
         done = Assessment.objects.filter(
             target=self.application.entry, is_list=True, state=Assessment.State.DONE
         )
         latest = done.filter(resumed_by="").values_list("since", "finished_at", "report__tests")[:MAX_TIMED]
         for began, ended, results in latest:
             if len(results) == len(self.listed):
-                return estimates.about((ended - began).total_seconds())
-        return estimates.about(running.estimate_duration([each.test for each in self.listed]))
+                return estimates.format_estimate((ended - began).total_seconds())
+        return estimates.format_estimate(running.estimate_duration([each.test for each in self.listed]))
 
     @cached_property
     def versions(self) -> list[Version]:
@@ -255,7 +257,7 @@ class Content:
 
     @cached_property
     def latest(self) -> Assessment | None:
-        """The newest assessment, unless it is done. A user may have to approve, stop or resume it."""
+        """Returns the newest assessment unless it is done. A user may have to approve, stop or resume it."""
         rows = Assessment.objects.filter(target=self.application.entry, finding=None).defer("plan", "report")
         newest: Assessment | None = rows.first()
         return newest if newest and newest.state != Assessment.State.DONE else None
@@ -266,7 +268,7 @@ class Content:
 
 
 def _with_objective(tile: Tile, candidates: Sequence[period.StateOfObjective]) -> Tile:
-    """Shows the worst state of the objectives that are set, and puts the figure below it."""
+    """Returns a tile with the worst state of the objectives that are set, and the figure as its note."""
     if not (given := [each for each in candidates if each.state != NOT_SET]):
         return tile
     worst = min(given, key=lambda each: (EXCEEDED, OPEN, MET).index(each.state))
@@ -280,6 +282,7 @@ def _with_objective(tile: Tile, candidates: Sequence[period.StateOfObjective]) -
 
 
 def _longest_recovery(decided: Sequence[StateOfTest]) -> tuple[str, str, str]:
+    """Returns the value, tone and note of the tile *Longest recovery*."""
     results = [(each.result, each.test) for each in decided if each.result]
     measured = [pair for pair in results if pair[0].recovery_time is not None or not pair[0].has_recovered]
     if not measured:
@@ -290,6 +293,7 @@ def _longest_recovery(decided: Sequence[StateOfTest]) -> tuple[str, str, str]:
 
 
 def _most_lost(decided: Sequence[StateOfTest]) -> tuple[str, str, str]:
+    """Returns the value, tone and note of the tile *Lost data*."""
     checked = [(each.result, each.test) for each in decided if each.result and each.result.lost is not None]
     if not checked:
         return "Not checked", "unknown", ""

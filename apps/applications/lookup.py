@@ -32,10 +32,10 @@ class Application:
         return reverse("applications:detail", args=[self.pk])
 
 
-def of_entry(key: int) -> Application:
+def get_application(key: int) -> Application:
     """Returns the application that users enter at this service. Raises Http404 or PermissionDenied."""
     entry = get_object_or_404(Target.objects.select_related("environment"), pk=key)
-    return _describe([entry], _Map())[0]
+    return _build_applications([entry], _VisibleServiceMap())[0]
 
 
 def find(text: str, environment: str = "") -> Application:
@@ -43,7 +43,7 @@ def find(text: str, environment: str = "") -> Application:
 
     `text` may also be `ENVIRONMENT/NAME`. Raises BadInput if no application or several have it.
     """
-    known = [one for one in every() if environment in ("", one.entry.environment.name)]
+    known = [one for one in all_applications() if environment in ("", one.entry.environment.name)]
     found = [one for one in known if text in _spellings(one)]
     if len(found) == 1:
         return found[0]
@@ -61,12 +61,12 @@ def _spellings(application: Application) -> set[str]:
     return {str(application.pk), *names, *(f"{environment}/{name}" for name in names)}
 
 
-def every() -> list[Application]:
+def all_applications() -> list[Application]:
     """Returns the applications of the map, and each service inside one that has tests of its own."""
-    service_map = _Map()
+    service_map = _VisibleServiceMap()
     with_tests = ListedTest.objects.listed().order_by().values_list("test_list__entry", flat=True).distinct()
     entries = Target.objects.filter(pk__in={*service_map.names, *with_tests}).select_related("environment")
-    found = _describe(list(entries.defer("seen_calls", "access")), service_map)
+    found = _build_applications(list(entries.defer("seen_calls", "access")), service_map)
     return sorted(found, key=lambda one: (one.name.casefold(), one.entry.environment.name))
 
 
@@ -75,12 +75,12 @@ def search(text: str) -> list[Application]:
     words = text.casefold().split()
     return [
         one
-        for one in every()
+        for one in all_applications()
         if all(word in f"{one.name} {one.entry.environment}".casefold() for word in words)
     ]
 
 
-class _Map:
+class _VisibleServiceMap:
     def __init__(self) -> None:
         with all_that_is_seen():
             rows = list(Target.objects.values_list("pk", "name", "kind"))
@@ -90,7 +90,7 @@ class _Map:
         self.names = {one.entry: one.label for one in found}
 
 
-def _describe(entries: list[Target], service_map: _Map) -> list[Application]:
+def _build_applications(entries: list[Target], service_map: _VisibleServiceMap) -> list[Application]:
     stored = ListOfTests._base_manager.filter(entry__in=entries).select_related("schedule")
     lists = {row.entry_id: row for row in stored}
     found = []

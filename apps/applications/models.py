@@ -61,10 +61,13 @@ class SignedReport(AboutPeriod):
 
     @staticmethod
     def rows_in(places: frozenset[Place]) -> Q:
-        """A signed report follows its entry service. When that is deleted, it stays with the service's last team."""
+        """Returns the filter for the signed reports that belong to these teams and environments.
+
+        A report follows its entry service. When that is deleted, it stays with the service's last team.
+        """
         teams = {place.team for place in places if not place.only}
         of_teams = Q(last_team__in=teams - {None}) | (Q(last_team=None) if None in teams else Q(pk__in=[]))
-        return _of_services_in(places) | (of_teams & ~Q(entry__in=Target._base_manager.all()))
+        return _has_entry_in(places) | (of_teams & ~Q(entry__in=Target._base_manager.all()))
 
 
 class RecoveryShare(Link, AboutPeriod):
@@ -92,7 +95,7 @@ class RecoveryShare(Link, AboutPeriod):
 
     @property
     def report_url(self) -> str:
-        """The page of the same report in the dashboard."""
+        """Returns the URL of the same report in the dashboard."""
         if self.signed_id:
             return reverse("applications:signed", args=[self.signed_id])
         return f"{reverse('applications:recovery', args=[self.entry_id])}?{self.period.query}"
@@ -100,8 +103,8 @@ class RecoveryShare(Link, AboutPeriod):
     @staticmethod
     def rows_in(places: frozenset[Place]) -> Q:
         signed = SignedReport._base_manager.filter(SignedReport.rows_in(places))
-        return _of_services_in(places) | Q(signed__in=signed)
+        return _has_entry_in(places) | Q(signed__in=signed)
 
 
-def _of_services_in(places: frozenset[Place]) -> Q:
+def _has_entry_in(places: frozenset[Place]) -> Q:
     return Q(entry__in=Target._base_manager.filter(rows(Target, places)))

@@ -32,7 +32,7 @@ class Row:
 
     @property
     def usual_host(self) -> str:
-        """The host that its driver names."""
+        """Returns the host that the node's driver names."""
         return replace(self.node.to_engine(), machine="").runs_on
 
     @property
@@ -42,7 +42,7 @@ class Row:
 
 
 class PlacementForm:
-    """Has the nodes that the reader sees. It changes only those whose fields the user has changed."""
+    """The zones and hosts of the nodes that the reader sees. It saves only what the user has changed."""
 
     def __init__(self, application: Application, data: QueryDict | None = None) -> None:
         with all_that_is_seen():
@@ -73,7 +73,7 @@ def _stored_text(node: Node) -> str:
 
 
 def _read_row(node: Node, data: QueryDict) -> Row:
-    """A node that was added after the page was loaded has no input, and stays as it is."""
+    """Returns the node's row with the submitted input. A node that the page lacked stays as it is."""
     if (shown := data.get(f"shown-{node.pk}")) is None:
         return Row(node, node.zone, node.host, _stored_text(node))
     zone, host = (data.get(f"{kind}-{node.pk}", "").strip() for kind in places.KINDS)

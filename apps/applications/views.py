@@ -26,7 +26,7 @@ MAX_FINDINGS = 100
 def index(request: HttpRequest) -> HttpResponse:
     found = lookup.search(q := paging.search_text(request.GET.get("q", "")))
     listing = paging.Listing(Paginator(found, PAGE_SIZE).get_page(request.GET.get("page")), q, {})
-    by_entry = states.of_applications(one.pk for one in listing.rows)
+    by_entry = states.states_by_application(one.pk for one in listing.rows)
     rows = [
         {
             "application": one,
@@ -40,9 +40,9 @@ def index(request: HttpRequest) -> HttpResponse:
 
 @require_safe
 def detail(request: HttpRequest, pk: int) -> HttpResponse:
-    application = lookup.of_entry(pk)
+    application = lookup.get_application(pk)
     if joining.catch_up(application.members):
-        application = lookup.of_entry(pk)
+        application = lookup.get_application(pk)
     return render_tests(request, application)
 
 
@@ -69,16 +69,18 @@ def render_tab(
 
 @require_safe
 def download(request: HttpRequest, pk: int) -> HttpResponse:
-    application = lookup.of_entry(pk)
+    application = lookup.get_application(pk)
     headers = {
         "Content-Disposition": f'attachment; filename="{slugify(application.name) or "application"}.yaml"'
     }
-    return HttpResponse(exporting.export(application), "application/yaml; charset=utf-8", headers=headers)
+    return HttpResponse(
+        exporting.export_application(application), "application/yaml; charset=utf-8", headers=headers
+    )
 
 
 @require_safe
 def service_map(request: HttpRequest, pk: int) -> HttpResponse:
-    application = lookup.of_entry(pk)
+    application = lookup.get_application(pk)
     return render_map(request, application, PlacementForm(application))
 
 
@@ -91,21 +93,21 @@ def render_map(
 
 @require_safe
 def findings(request: HttpRequest, pk: int) -> HttpResponse:
-    application = lookup.of_entry(pk)
-    found = finding_list.by_habit(_open_findings(application)[:MAX_FINDINGS])
+    application = lookup.get_application(pk)
+    found = finding_list.group_by_habit(_open_findings(application)[:MAX_FINDINGS])
     return render_tab(request, application, "findings", found=found)
 
 
 @require_safe
 def history(request: HttpRequest, pk: int) -> HttpResponse:
-    application = lookup.of_entry(pk)
+    application = lookup.get_application(pk)
     rows = Assessment.objects.filter(target=pk, finding=None).defer("plan")
     listing = paging.listing(rows, request.GET, "created_by", "target_version")
     return render_tab(request, application, "history", listing=listing)
 
 
 def _open_findings(application: Application) -> QuerySet[Finding]:
-    """Those that its tests have shown, and those that one of its services must fix."""
+    """Returns the open findings that the application's tests have shown, or that its services must fix."""
     return queries.open_findings().filter(
         Q(target__in=application.members) | Q(service__in=application.members)
     )

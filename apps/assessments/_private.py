@@ -13,13 +13,14 @@ LISTS = ("findings", "unconfirmed", "fixed", "still_open")  # the keys of a repo
 OF_ALERTS = (kinds.WRONG_ALERT, kinds.SILENT_OUTAGE)
 
 
-def of_report(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
+def redact_report(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
+    """Returns the report without the logs, code and calls of the services that are not in `seen`."""
     shown = stored | {
-        key: [of_finding(one, seen, sees_all=sees_all) for one in stored[key]]
+        key: [redact_finding(one, seen, sees_all=sees_all) for one in stored[key]]
         for key in LISTS
         if key in stored
     }
-    if hidden := [row for row in stored.get("calls", ()) if not _is_between(row, seen)]:
+    if hidden := [row for row in stored.get("calls", ()) if not _are_both_services_seen(row, seen)]:
         arrows = {(CALLS, row["service"], row["dependency"]) for row in hidden}
         shown["not_tested"] = [
             gap | {"reason": UNTRIED}
@@ -28,7 +29,7 @@ def of_report(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
             for gap in stored["not_tested"]
         ]
     if "coverage_table" in stored:
-        shown["coverage_table"] = [_of_coverage(row, seen) for row in stored["coverage_table"]]
+        shown["coverage_table"] = [_redact_coverage_row(row, seen) for row in stored["coverage_table"]]
     return shown
 
 
@@ -47,9 +48,9 @@ def _cleanup_text(left: Json) -> str:
     return f"Test data may be left in {left['service']}."
 
 
-def _of_coverage(row: Json, seen: Collection[str]) -> Json:
-    """Only the teams of both services see the name of a call, which the reason may have too."""
-    if _is_between(row, seen) or not (row.get("call") or row["question"] == CALLS):
+def _redact_coverage_row(row: Json, seen: Collection[str]) -> Json:
+    """Removes the call's name and the reason, which may quote it, unless both services are `seen`."""
+    if _are_both_services_seen(row, seen) or not (row.get("call") or row["question"] == CALLS):
         return row
     return row | {"call": "", "reason": UNTRIED if row.get("reason") else ""}
 
@@ -66,15 +67,15 @@ def without_alerts(finding: Json) -> Json:
     }
 
 
-def _is_between(part: Json, seen: Collection[str]) -> bool:
+def _are_both_services_seen(part: Json, seen: Collection[str]) -> bool:
     return part["service"] in seen and (part["dependency"] or part["service"]) in seen
 
 
-def of_finding(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
-    """Keeps only what comes from the services that are named in `seen`."""
+def redact_finding(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
+    """Returns the finding with only the evidence that comes from the services in `seen`."""
     # Any service may have made the call after which this one exited.
-    may_be_foreign = stored.get("call") and rules.About.EXIT in rules.named(stored["kind"]).about
-    if not _is_between(stored, seen) or (may_be_foreign and not sees_all):
+    may_be_foreign = stored.get("call") and rules.About.EXIT in rules.get_rule(stored["kind"]).about
+    if not _are_both_services_seen(stored, seen) or (may_be_foreign and not sees_all):
         stored = stored | {"text": call_names.in_text(stored["text"]), "call": "", "shown_by": []}
     service, evidence = stored["service"], stored.get("evidence", ())
     hidden = [excerpt for excerpt in evidence if (excerpt.get("service") or service) not in seen]
@@ -82,9 +83,9 @@ def of_finding(stored: Json, seen: Collection[str], *, sees_all: bool) -> Json:
     if service in seen and all(excerpt["type"] == "response" for excerpt in hidden):
         return shown  # no other field draws on the response of another service
     is_of_other_team = bool(seen) and service not in seen
-    quotes_settings = is_of_other_team and rules.About.SETTINGS in rules.named(stored["kind"]).about
+    quotes_settings = is_of_other_team and rules.About.SETTINGS in rules.get_rule(stored["kind"]).about
     if stored.get("library") or quotes_settings:  # its fix names them too
-        usual = getattr(rules.named(stored["kind"]), "fix", "")
+        usual = getattr(rules.get_rule(stored["kind"]), "fix", "")
         shown["fix"] = stored.get("general_fix") or usual.format(
             service=service, dependency=stored["dependency"]
         )

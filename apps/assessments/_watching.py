@@ -12,12 +12,14 @@ from engine.experiment import journeys
 from engine.inspection.dependencies import call_traffic
 
 
-def watch(target: Target) -> None:
-    """Does nothing if its calls were watched a moment ago. Only requests to the service itself are sent."""
+def watch_calls(target: Target) -> None:
+    """Sends read-only journeys to the service and records its calls, unless that was done a moment ago."""
     if calls.is_fresh(target):
         return
-    with calls.watching(target) as watched, suppress(BadInput), all_that_is_seen():
+    with calls.record_calls(target) as watched, suppress(BadInput), all_that_is_seen():
         if watched.is_on:
             (service,) = with_journeys([target.to_engine()])
-            allowed = [j for j in journeys.of_service(service) if not rights.problems(j.privileges(), "")]
+            allowed = [
+                j for j in journeys.stored_journeys_of(service) if not rights.problems(j.privileges(), "")
+            ]
             call_traffic.send(service, allowed, [service], writes=False)

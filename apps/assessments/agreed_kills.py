@@ -8,7 +8,7 @@ from apps.assessments.planning import Planned
 from apps.runs.visibility.involved import Involved
 from engine.assessment import NotTested, Plan, Step
 from engine.assessment.commands import estimates
-from engine.assessment.questions import Trait, named
+from engine.assessment.questions import Trait, get_question
 from engine.formats.text import join
 
 # What the questions did before schedules stored an agreement. Never add to it.
@@ -26,47 +26,49 @@ class Kill(NamedTuple):
     service: str
 
     def token(self, involved: Sequence[Involved]) -> str:
-        """Returns what is stored. It has the key of the service, since another service may take its name."""
+        """Returns the text that stores consent to this kill. It has the service's key, as names can change."""
         key = next((service["key"] for service in involved if service["name"] == self.service), None)
         return f"{self.question} {self.verb} {key}"
 
 
-def of_steps(steps: Iterable[Step], involved: Sequence[Involved]) -> dict[str, Kill]:
-    """Returns the kills by their tokens."""
-    return {kill.token(involved): kill for step in steps for kill in _of_step(step)}
+def kills_in_steps(steps: Iterable[Step], involved: Sequence[Involved]) -> dict[str, Kill]:
+    """Returns the kills that these steps make, by their tokens."""
+    return {kill.token(involved): kill for step in steps for kill in _kills_in_step(step)}
 
 
-def _of_step(step: Step) -> list[Kill]:
-    """A question about a store is agreed to as a whole, also if its fault ends no node."""
+def _kills_in_step(step: Step) -> list[Kill]:
+    """Returns the step's kills. A question about a store is one kill, even if it ends no node."""
     if step.writes_data:
         verbs = [WRITES, *dict.fromkeys(verb for _, verb, _ in step.endings)]
         return [Kill(question, join(verbs), step.service) for question in step.asked]
-    freezes = [(name, FREEZES, step.service) for name in step.asked if SILENT_LEADER in named(name).traits]
+    freezes = [
+        (name, FREEZES, step.service) for name in step.asked if SILENT_LEADER in get_question(name).traits
+    ]
     return [Kill(*ending) for ending in (*step.endings, *step.changes, *freezes)]
 
 
 def lacks_test_data(planned: Planned, agreed: Collection[str]) -> bool:
     """Whether the plan would write to a store, and none of those steps is agreed to."""
-    writing = of_steps((step for step in planned.plan.steps if step.writes_data), planned.involved)
+    writing = kills_in_steps((step for step in planned.plan.steps if step.writes_data), planned.involved)
     return bool(writing) and writing.keys().isdisjoint(agreed)
 
 
-def of_plan(plan: Plan, involved: Sequence[Involved]) -> dict[str, Kill]:
-    """Leaves out the repairs, which have an option of their own."""
-    return of_steps(plan.steps, involved)
+def kills_in_plan(plan: Plan, involved: Sequence[Involved]) -> dict[str, Kill]:
+    """Returns the plan's kills by their tokens, without the repairs, which have their own option."""
+    return kills_in_steps(plan.steps, involved)
 
 
-def earlier(involved: Sequence[Involved]) -> set[str]:
+def default_tokens(involved: Sequence[Involved]) -> set[str]:
     """Returns the tokens that count as agreed where nothing is stored."""
     return {Kill(*pair, service["name"]).token(involved) for pair in EARLIER.items() for service in involved}
 
 
-def limited(planned: Planned, agreed: Collection[str], remedy: str) -> Planned:
+def limit_to_agreed(planned: Planned, agreed: Collection[str], remedy: str) -> Planned:
     """Moves each question with a kill that is not among the `agreed` tokens to *Not tested*."""
     steps, not_tested = [], list(planned.plan.not_tested)
     for step in planned.plan.steps:
         new: dict[str, list[str]] = {}
-        for token, kill in of_steps([step], planned.involved).items():
+        for token, kill in kills_in_steps([step], planned.involved).items():
             if token not in agreed:
                 new.setdefault(kill.question, []).append(f"{kill.verb} {kill.service}")
         for question, actions in new.items():

@@ -22,16 +22,16 @@ class AssessmentsConfig(AppConfig):
         from apps.targets.services import BEFORE_DELETION
 
         ON_ASSESSMENT.append(services.follow_approval)
-        BEFORE_RUN.append(finding_list.adjust)
+        BEFORE_RUN.append(finding_list.adjust_to_finding)
         BEFORE_RUN.append(experiments.add_objectives)
         ON_VERDICT.append(results.store_run)  # before the findings end the run's Verify fix
-        ON_VERDICT.append(finding_list.store)
+        ON_VERDICT.append(finding_list.store_run_findings)
         ON_SAVE.append(joining.follow_save)
         AROUND_DELETION.append(joining.follow_deletion)
         ON_UNDO.append(joining.follow_undo)
         ADD_TO_LIST.append(joining.add_to_list)
         ON_CORRECTION.append(course.follow_correction)
-        CORRECTIONS.extend([finding_list.corrected, scoring.follow_states])
+        CORRECTIONS.extend([finding_list.apply_findings_to_trials, scoring.apply_test_states])
         NEEDED.extend([keeping.needed_runs, run_details.needed_runs])
         ON_ENTRY.append(history.follow_audit_log)
-        BEFORE_DELETION.append(keeping.end_with_service)
+        BEFORE_DELETION.append(keeping.follow_service_deletion)

@@ -14,14 +14,17 @@ from engine.errors import Refused
 
 
 def is_given(assessment: Assessment) -> bool:
+    """Returns whether the plan needs no approval, or has one that still covers it."""
     if not assessment.target.environment.confirmation:
         return True
     until = assessment.approved_until
-    return until is not None and until > timezone.now() and assessment.approved_as == scope(assessment)
+    return (
+        until is not None and until > timezone.now() and assessment.approved_as == approval_scope(assessment)
+    )
 
 
-def give(assessment: Assessment) -> None:
-    assessment.approved_as = scope(assessment)
+def mark_approved(assessment: Assessment) -> None:
+    assessment.approved_as = approval_scope(assessment)
     assessment.approved_until = timezone.now() + approvals.LIFETIME
 
 
@@ -33,7 +36,7 @@ def approver(assessment: Assessment) -> str:
     return str(given.values_list("decided_by", flat=True).first() or "")
 
 
-def scope(assessment: Assessment) -> str:
+def approval_scope(assessment: Assessment) -> str:
     """Returns what an approval of the plan would cover now."""
     covered: str = approvals.scope(assessment.target.environment, _keys_with_faults(assessment))
     return covered
@@ -48,17 +51,17 @@ def refuse_changed_scope(assessment: Assessment, approval: Approval) -> None:
 
 
 def confirm(assessment: Assessment, typed: str) -> None:
-    """Gives it where the environment asks for its name, and `typed` is that."""
+    """Approves the plan if the environment asks users to type its name, and `typed` is that name."""
     environment = assessment.target.environment
     if environment.typed and typed.strip() == environment.name:
-        give(assessment)
+        mark_approved(assessment)
         asked = Approval.objects.filter(pk=assessment.approval_id, state=Approval.State.ASKED)
         if not asked.update(state=Approval.State.GIVEN, decided_by=assessment.by, decided_at=timezone.now()):
             assessment.approval = None  # an earlier one does not cover the runs that follow
 
 
-def ask(assessment: Assessment) -> None:
-    stand_in = experiments.of_whole_list if assessment.is_list else experiments.of_whole_plan
+def request_approval(assessment: Assessment) -> None:
+    stand_in = experiments.placeholder_for_list if assessment.is_list else experiments.placeholder_for_plan
     version = stand_in(assessment.target, assessment.by).current
     assert version is not None
     on_page = is_by_hand(assessment.trigger) and not assessment.attempts.exists()
@@ -67,14 +70,14 @@ def ask(assessment: Assessment) -> None:
         assessment.by,
         assessment.trigger_of_runs,
         operator=assessment.operator,
-        covers=scope(assessment),
+        covers=approval_scope(assessment),
         on_page=on_page,
     )
     assessment.state, assessment.reason = Assessment.State.ASKED, ""
     assessment.save()
 
 
-def withdraw(assessment: Assessment, by: str) -> None:
+def withdraw_request(assessment: Assessment, by: str) -> None:
     if assessment.approval and assessment.approval.waiting:
         approvals.refuse(assessment.approval, by)
 

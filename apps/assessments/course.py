@@ -52,7 +52,7 @@ def tick() -> None:
         try:
             if _needs_advancing(Assessment.objects.defer("plan", "report").get(pk=pk)):
                 with transaction.atomic():
-                    advance(locked(pk))
+                    advance(lock_assessment(pk))
         except EngineError as error:
             _stop_after_error(pk, str(error))
         except DatabaseError:
@@ -91,17 +91,17 @@ def _has_approval_expired(assessment: Assessment) -> bool:
 def _stop_after_error(pk: int, reason: str) -> None:
     """Stops an active assessment after an error, stores its findings if it can, and sends the notification."""
     with transaction.atomic():
-        if (assessment := locked(pk)).active:
+        if (assessment := lock_assessment(pk)).active:
             _save_state(assessment, State.STOPPED, reason)
             try:
                 with transaction.atomic():
                     _store_findings_and_score(assessment)
             except Exception:  # the same bug must not keep the assessment from ending
                 log.exception("the findings of assessment %s are not stored", pk)
-            notices.ended(assessment)
+            notices.notify_of_end(assessment)
 
 
-def locked(pk: int) -> Assessment:
+def lock_assessment(pk: int) -> Assessment:
     """Returns the assessment with its row locked until the transaction ends, so that ticks and requests take turns."""
     assessment: Assessment = Assessment.objects.select_for_update().get(pk=pk)
     return assessment
@@ -139,7 +139,7 @@ class _Keeper(loop.Keeper):
         return (plan if may_restart else without_restarts(plan)), tries
 
     def enter_state(self, state: loop.State, reason: str) -> None:
-        """A new wait also stores the findings, and sends a notification."""
+        """Saves the state or ends the assessment. A new wait also stores the findings, and notifies."""
         if state not in Assessment.UNDER_WAY:
             end(self._assessment, state, reason)
             return
@@ -147,11 +147,11 @@ class _Keeper(loop.Keeper):
         _save_state(self._assessment, state, reason)
         if begins_to_wait:
             _store_findings_and_score(self._assessment)
-            notices.waits(self._assessment)
+            notices.notify_of_wait(self._assessment)
 
     def start_run(self, step: Step) -> None:
         if not consent.is_given(self._assessment):
-            consent.ask(self._assessment)
+            consent.request_approval(self._assessment)
         elif not _waits_for_other_run(self._assessment):
             _start_step(self._assessment, step)
 
@@ -182,6 +182,7 @@ def _position(assessment: Assessment, last: Attempt | None) -> loop.Position:
 
 
 def _check_ages(assessment: Assessment) -> list[float]:
+    """Returns the seconds since each check ended, for the checks after the last other step."""
     last_other = assessment.attempts.exclude(step=CHECK).values_list("pk", flat=True).last()
     checks = assessment.attempts.filter(pk__gt=last_other or 0, run__created_at__gte=assessment.since)
     ends, now = checks.values_list("run__finished_at", flat=True), timezone.now()
@@ -207,7 +208,7 @@ def _start_step(assessment: Assessment, step: Step) -> None:
     _refuse_deleted_services(assessment)
     consent.refuse_after_lost_role(assessment)
     trigger = f"{LIST_RUN}{assessment.pk}" if step.is_experiment else assessment.trigger_of_runs
-    with acting(assessment.by, assessment.trigger_of_runs), in_run.preparing():
+    with acting(assessment.by, assessment.trigger_of_runs), in_run.mark_preparing():
         experiment = _saved_experiment(step) if step.is_experiment else _planned_experiment(assessment, step)
         refuse_other_environment(experiment.target, assessment.target)
         run = request_run(
@@ -233,7 +234,7 @@ def _planned_experiment(assessment: Assessment, step: Step) -> Experiment:
     if not assessment.options.get("allow_data_loss"):
         refuse_unmarked(assessment.target, step, assessment.options.get("stateless", ()))
     try:
-        return experiments.of_step(assessment, step, assessment.by)
+        return experiments.experiment_for_step(assessment, step, assessment.by)
     except BadInput as error:  # as after a change of the guard rails
         raise Refused(f"The plan is out of date. {error.problems[0].message}", ANEW) from None
 
@@ -289,7 +290,7 @@ def _read_new_results(assessment: Assessment) -> tuple[Plan, list[Try]]:
     unread = assessment.attempts.filter(read=False, run__in=[int(tried.run) for tried in tries])
     if services_of_runs := list(unread.values_list("run__involved", flat=True)):
         services = [service for of_run in services_of_runs for service in of_run or ()]
-        assessment.involved = renamed.merged(assessment.involved, services)
+        assessment.involved = renamed.merge_involved(assessment.involved, services)
         _update_report_and_progress(assessment, plan, tries)
         assessment.save()
         unread.update(read=True)
@@ -300,17 +301,17 @@ def _read_new_results(assessment: Assessment) -> tuple[Plan, list[Try]]:
 
 def _update_report_and_progress(assessment: Assessment, plan: Plan, tries: list[Try]) -> None:
     """Computes the assessment's report and the state of each step, without saving them."""
-    assessment.report = reporting.report(plan, tries).to_dict()
+    assessment.report = reporting.build_report(plan, tries).to_dict()
     assessment.states = list(course.progress(plan, tries).values())
     assessment.steps_done = sum(state != course.OPEN for state in assessment.states)
 
 
-def extend(assessment: Assessment) -> None:
+def extend_to_full_plan(assessment: Assessment) -> None:
     """Replaces the plan of a quick or partial assessment with the full plan, without saving. Raises Refused.
 
     No earlier approval covers the full plan. The earlier result is kept, in case a new approval is not given.
     """
-    plan, tries = continuation.extended(Plan.from_dict(assessment.plan)), tries_of(assessment)
+    plan, tries = continuation.extend_to_full_plan(Plan.from_dict(assessment.plan)), tries_of(assessment)
     if list(course.progress(Plan.from_dict(assessment.plan), tries).values()).count(course.DONE) < (
         assessment.states.count(course.DONE)
     ):
@@ -335,8 +336,8 @@ def _store_findings_and_score(assessment: Assessment) -> None:
     They are not stored after each run, since a later run may explain what an earlier one showed.
     """
     plan, tries = _read_new_results(assessment)
-    findings.store(assessment, plan, tries)
-    scores.store(assessment, plan, tries)
+    findings.store_findings(assessment, plan, tries)
+    scores.store_outcomes(assessment, plan, tries)
     if tries:
         results.store_assessment(assessment, plan, Report.from_dict(assessment.report))
 
@@ -355,7 +356,7 @@ def follow_correction(run: Run) -> None:
         gone = shown - {found["key"] for found in assessment.report["findings"]}
         for source in Source.objects.filter(run=run, is_assessment=True, cleared_at=None):
             if source.data["key"] in gone:
-                sources.withdraw(source.finding, source, run)
+                sources.withdraw_source(source.finding, source, run)
         if assessment.state == State.DONE:
             _save_verdict(assessment)
 
@@ -373,13 +374,15 @@ def end(assessment: Assessment, state: str, reason: str) -> None:
         _save_verdict(assessment)
         repeats.follow_assessment(assessment)
     if not was_asked or assessment.attempts.exists():
-        notices.ended(assessment)
+        notices.notify_of_end(assessment)
 
 
 def _save_verdict(assessment: Assessment) -> None:
     """Saves the verdict of a finished assessment. That of a verification depends on what became of its finding."""
     if assessment.finding_id:
-        assessment.report = outcomes.concluded(assessment, Report.from_dict(assessment.report)).to_dict()
+        assessment.report = outcomes.with_verification_verdict(
+            assessment, Report.from_dict(assessment.report)
+        ).to_dict()
     assessment.verdict = assessment.report["verdict"]
     assessment.save(update_fields=["report", "verdict"])
 

@@ -37,12 +37,16 @@ _AS_WORD = r"(?<![\w#-])(?:{})(?![\w-])"
 State = Finding.State
 
 
-def store(assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
-    """Opens what the report has, and closes what its runs have passed. Repeating it changes nothing."""
+def store_findings(assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
+    """Opens the report's findings, and closes those whose tests have passed. Repeating it is harmless."""
     if not tries:
         return
-    report, names, rows = Report.from_dict(assessment.report), names_in(assessment), dict[str, Finding]()
-    reach = sources.in_reach(assessment.target, assessment.involved)
+    report, names, rows = (
+        Report.from_dict(assessment.report),
+        names_at_planning(assessment),
+        dict[str, Finding](),
+    )
+    reach = sources.updatable_findings(assessment.target, assessment.involved)
     for row in reach.filter(Q(target=assessment.target_id) | Q(assessment=None)).select_for_update():
         follow_names(row, names)
         follow_key(row, {found.key: found for found in report.findings})
@@ -62,13 +66,18 @@ def store(assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
             if not (row.checks.exists() or row.sources.filter(is_assessment=False).exists()):
                 row.delete()  # stored at a stop, before the run that found its cause
         elif row.state != State.CLOSED:
-            _clear(row, assessment, report, plan, tries)
+            _clear_passed_sources(row, assessment, report, plan, tries)
 
 
 def _with_earlier_cases(found: Found, row: Finding | None, report: Report, names: Mapping[int, str]) -> Found:
-    """Keeps the faults that showed it in earlier assessments, unless they show another finding of its kind now."""
+    """Returns the finding with the faults that showed it in earlier assessments.
+
+    Leaves out those that now show another finding of its kind.
+    """
     earlier = [
-        as_named(s, names) for s in (sources.of(row) if row else ()) if s.is_assessment and not s.cleared_at
+        with_service_names(s, names)
+        for s in (sources.load_sources(row) if row else ())
+        if s.is_assessment and not s.cleared_at
     ]
     others = (each for each in report.findings if each.kind == found.kind and each.key != found.key)
     moved = {case.step for each in others for case in each.cases}
@@ -77,8 +86,14 @@ def _with_earlier_cases(found: Found, row: Finding | None, report: Report, names
     return replace(found, other_cases=tuple(kept.values()))
 
 
-def _clear(row: Finding, assessment: Assessment, report: Report, plan: Plan, tries: Sequence[Try]) -> None:
-    waiting = {s: as_named(s, names_in(assessment)) for s in sources.of(row) if not s.cleared_at}
+def _clear_passed_sources(
+    row: Finding, assessment: Assessment, report: Report, plan: Plan, tries: Sequence[Try]
+) -> None:
+    waiting = {
+        s: with_service_names(s, names_at_planning(assessment))
+        for s in sources.load_sources(row)
+        if not s.cleared_at
+    }
     waiting = {
         source: replace(found, other_cases=tuple(c for c in found.other_cases if _still_exists(c, plan)))
         for source, found in waiting.items()
@@ -86,11 +101,14 @@ def _clear(row: Finding, assessment: Assessment, report: Report, plan: Plan, tri
     passed = [source for source, found in waiting.items() if _is_fixed(source, found, report, plan, tries)]
     if passed:
         proof = next((t for t in reversed(tries) if _has_passed(waiting[passed[0]], plan, [t])), tries[-1])
-        sources.clear(row, passed, Run.objects.defer("result").get(pk=proof.run), assessment)
+        sources.clear_sources(row, passed, Run.objects.defer("result").get(pk=proof.run), assessment)
 
 
 def _still_exists(case: Case, plan: Plan) -> bool:
-    """Whether the fault is planned or left out. One that the set-up no longer has must not keep a finding open."""
+    """Returns whether the case's fault is still planned or listed as not tested.
+
+    A fault that the set-up no longer has must not keep a finding open.
+    """
     whole = plan.full or plan
     planned = {(step.dependency, question) for step in whole.steps for question in step.asked}
     left_out = {(gap.dependency, gap.question) for gap in (*whole.not_tested, *plan.not_tested)}
@@ -98,26 +116,35 @@ def _still_exists(case: Case, plan: Plan) -> bool:
 
 
 def _is_fixed(source: Source, found: Found, report: Report, plan: Plan, tries: Sequence[Try]) -> bool:
-    """The passes of several assessments add up for a finding that depends on timing."""
-    if again := clean_runs.same_loss(found, report):
+    """Returns whether the assessment proves the fix, and records its runs as trials of the source.
+
+    The passes of several assessments add up for a finding that depends on timing.
+    """
+    if again := clean_runs.find_same_loss(found, report):
         later_runs.add_failure(source, again.run, has_burst=bool(plan.verifies and plan.verifies.situation))
         return False
     if not _has_passed(found, plan, tries):
         return False
     later = [each for each in report.clean_runs if int(each.run) > int(found.run)]
-    passes = clean_runs.proof(replace(found, trials=()), later).trials
-    if not passes and situations.of(found) == situations.CHANCE:  # only a verification lists such runs
+    passes = clean_runs.build_proof(replace(found, trials=()), later).trials
+    if (
+        not passes and situations.situation_needed(found) == situations.CHANCE
+    ):  # only a verification lists such runs
         passes = [Trial(t.run) for t in tries if _has_passed(replace(found, other_cases=()), plan, [t])]
-    return not situations.of(found) or later_runs.add_passes(source, passes)
+    return not situations.situation_needed(found) or later_runs.add_passes(source, passes)
 
 
 def _has_passed(found: Found, plan: Plan, tries: Sequence[Try]) -> bool:
-    """Even if by luck. A resumed assessment may have runs that are older than the one which showed the finding."""
+    """Returns whether a run after the one that showed the finding has passed its test, even by luck.
+
+    A resumed assessment may also have older runs.
+    """
     later = [tried for tried in tries if int(tried.run) > max(map(int, (found.run, *found.runs)))]
-    return bool(later) and reading.passed(replace(found, situation=""), plan, later)
+    return bool(later) and reading.is_finding_fixed(replace(found, situation=""), plan, later)
 
 
 def _record_found(row: Finding | None, found: Found, assessment: Assessment, tries: Sequence[Try]) -> None:
+    """Saves the assessment as a source of the finding, unless a later run has shown or closed it."""
     run = Run.objects.defer("result").filter(pk=found.run).first()
     if run is None or (
         row and (int(row.shown.run) > run.pk or (row.closed_at and row.closed_at > run.created_at))
@@ -132,19 +159,22 @@ def _record_found(row: Finding | None, found: Found, assessment: Assessment, tri
     source = Source(
         is_assessment=True,
         run=run,
-        seen_at=sources.began(run),
+        seen_at=sources.start_time(run),
         data=found.to_dict(),
         involved=assessment.involved,
         fault=next((fault.name for fault in faults if fault.id == fault_id), ""),
     )
-    sources.add(row, source, assessment)
+    sources.add_source(row, source, assessment)
 
 
 def follow_names(row: Finding, present: Mapping[int, str]) -> None:
-    """Gives the finding the names of renamed services, by which a new plan and report know it. `present` is by key."""
-    if not (names := other_names(row, present)):
+    """Updates the finding to the `present` names of its services, which are given by key.
+
+    A new plan and report know the finding by these names.
+    """
+    if not (names := changed_names(row, present)):
         return
-    found = as_named(row, present)
+    found = with_service_names(row, present)
     if not Finding.objects.filter(target=row.target_id, key=found.key).exclude(pk=row.pk).exists():
         row.key, row.data = found.key, found.to_dict()
         row.involved = [_with_name(s, names[s["name"]]) if s["name"] in names else s for s in row.involved]
@@ -152,13 +182,13 @@ def follow_names(row: Finding, present: Mapping[int, str]) -> None:
 
 
 def _with_name(service: Involved, name: str) -> Involved:
-    """The finding's sentences keep the former name, which the veil must hide from other teams too."""
+    """Returns the service under a new name. Keeps the former one, which must be hidden from other teams too."""
     former = dict.fromkeys([*service.get("former_names", ()), service["name"]])
     return {**service, "name": name, "former_names": list(former)}
 
 
 def follow_key(row: Finding, shown: Mapping[str, Found]) -> None:
-    """Gives the finding the key by which a test now knows it. That of an earlier release may have another end."""
+    """Updates the finding's key to the one that a test now reports. Earlier releases made other keys."""
     by_fault = [key for key, found in shown.items() if _is_same_loss(found, row.shown)]
     same = [] if row.key in shown else [*by_fault, *(k for k in shown if reading.may_be_same(k, row.key))]
     if (present := present_key(row.shown)) != row.shown.key:  # all missed limits of an experiment had one key
@@ -175,15 +205,18 @@ def _is_same_loss(found: Found, earlier: Found) -> bool:
     return is_same_kind and found.is_about(About.LOSSES) and found.step == earlier.step != ""
 
 
-def as_named(row: Finding | Source, wanted: Mapping[int, str]) -> Found:
-    """What the row shows, with these names in its fields. Sentences stay: `redis` may be a library there."""
-    found, names = Found.from_dict(row.data), other_names(row, wanted)
+def with_service_names(row: Finding | Source, wanted: Mapping[int, str]) -> Found:
+    """Returns the row's finding with the `wanted` service names in its fields.
+
+    Its sentences stay as they are, since `redis` may be a library there.
+    """
+    found, names = Found.from_dict(row.data), changed_names(row, wanted)
     present = {field: getattr(found, field) for field in NAMING}
     services: Json = {field: names.get(name, name) for field, name in present.items()}
     return replace(
         found,
         key=renamed_key(found, names),
-        covers=tuple(renamed(key, names, _IN_KEY) for key in found.covers),
+        covers=tuple(replace_names(key, names, _IN_KEY) for key in found.covers),
         step=renamed_step(found.step, names),
         other_cases=tuple(
             replace(c, step=renamed_step(c.step, names), dependency=names.get(c.dependency, c.dependency))
@@ -195,13 +228,13 @@ def as_named(row: Finding | Source, wanted: Mapping[int, str]) -> Found:
     )
 
 
-def as_assessed(row: Finding) -> Found:
-    """What an assessment last showed of it, under the present names. Raises Refused if none did."""
+def last_assessed_finding(row: Finding) -> Found:
+    """Returns what an assessment last showed of the finding, under today's names. Raises Refused if none did."""
     present = dict(Target.objects.values_list("pk", "name"))
     follow_names(row, present)
     if source := row.sources.filter(is_assessment=True).first():
-        found = as_named(source, present) if row.shown.experiment else row.shown
-        return replace(found, trials=tuple(later_runs.proof(source).trials))
+        found = with_service_names(source, present) if row.shown.experiment else row.shown
+        return replace(found, trials=tuple(later_runs.proof_of_fix(source).trials))
     if not row.shown.experiment:
         return row.shown
     raise Refused(
@@ -210,33 +243,33 @@ def as_assessed(row: Finding) -> Found:
     )
 
 
-def names_in(assessment: Assessment) -> dict[int, str]:
-    """By the key of each service, the name that it had then."""
-    return by_key(assessment.involved)
+def names_at_planning(assessment: Assessment) -> dict[int, str]:
+    """Returns the name that each service had in the assessment, by the service's key."""
+    return names_by_key(assessment.involved)
 
 
-def by_key(involved: Sequence[Involved]) -> dict[int, str]:
+def names_by_key(involved: Sequence[Involved]) -> dict[int, str]:
     return {service["key"]: service["name"] for service in involved if service["key"]}
 
 
-def other_names(row: Finding | Source, names: Mapping[int, str]) -> dict[str, str]:
-    """Those of `names` that differ from the finding's, by these."""
+def changed_names(row: Finding | Source, names: Mapping[int, str]) -> dict[str, str]:
+    """Returns a map from the finding's service names to those in `names`, where they differ."""
     return {s["name"]: names[s["key"]] for s in row.involved if names.get(s["key"], s["name"]) != s["name"]}
 
 
 def renamed_key(found: Found, names: Mapping[str, str]) -> str:
-    """The key of a risk that one call showed ends in `:risk`, which names no service. Nor does a lost host."""
+    """Returns the finding's key with new service names. A final `:risk` or lost host is no such name."""
     stem = found.key.removesuffix(":risk") if found.question == CALLS and found.is_risk else found.key
     if place := place_lost_in(found.question):
         stem = stem.removesuffix(f":{place.word}")
-    return renamed(stem, names, _IN_KEY) + found.key.removeprefix(stem)
+    return replace_names(stem, names, _IN_KEY) + found.key.removeprefix(stem)
 
 
 def renamed_step(key: str, names: Mapping[str, str]) -> str:
-    return renamed(key, names, _IN_STEP)
+    return replace_names(key, names, _IN_STEP)
 
 
-def renamed(text: str, names: Mapping[str, str], place: str = _AS_WORD) -> str:
+def replace_names(text: str, names: Mapping[str, str], place: str = _AS_WORD) -> str:
     words = "|".join(map(re.escape, sorted(names, key=len, reverse=True)))
     return re.sub(place.format(words), lambda old: names[old[0]], text) if names else text
 
@@ -260,7 +293,7 @@ def accept(row: Finding, reason: object, by: By) -> None:
 
 @transaction.atomic
 def reopen(row: Finding, by: By) -> None:
-    """Raises Refused unless the finding is accepted."""
+    """Reopens an accepted finding. Raises Refused in any other state."""
     accepted = Finding.objects.filter(pk=row.pk, state=State.ACCEPTED)
     if not accepted.update(state=State.OPEN, reason="", accepted_by="", accepted_at=None):
         raise Refused("Only an accepted finding can be reopened.")

@@ -16,7 +16,7 @@ from engine.errors import Refused
 
 
 def needed_runs() -> Iterator[int]:
-    """Data retention keeps the run of each finding that is not closed, and those of assessments in progress."""
+    """Yields the runs that data retention must keep: those of unclosed findings and active assessments."""
     yield from Finding.objects.exclude(Q(state=Finding.State.CLOSED) | Q(run=None)).values_list(
         "run", flat=True
     )
@@ -25,8 +25,11 @@ def needed_runs() -> Iterator[int]:
 
 
 @everything()  # type: ignore[untyped-decorator]  # its module is exempt from types
-def end_with_service(target: Target) -> None:
-    """Deletes what no list offers to delete. Findings of other entry services that name it stay. Raises Refused."""
+def follow_service_deletion(target: Target) -> None:
+    """Deletes a service's assessment runs and experiments, which no page lists. Raises Refused.
+
+    Findings of other entry services that name the service stay.
+    """
     for assessment in Assessment.objects.filter(state__in=Assessment.ACTIVE).only("involved"):
         if any(service["key"] == target.pk for service in assessment.involved):
             raise Refused(

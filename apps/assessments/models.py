@@ -16,7 +16,12 @@ from apps.runs.models import ASSESSMENT
 from engine.assessment import result, rules
 
 
-@per_reader(plan=veiled.plan, report=veiled.report, options=veiled.options, reason=veiled.reason)
+@per_reader(
+    plan=veiled.redact_plan,
+    report=veiled.redact_report,
+    options=veiled.redact_options,
+    reason=veiled.redact_reason,
+)
 class Assessment(models.Model):
     """The plan for an entry service, and what its runs have shown: see `engine.assessment`."""
 
@@ -101,7 +106,7 @@ class Assessment(models.Model):
 
     @property
     def by(self) -> str:
-        """For whom its runs are started."""
+        """Returns the name of the user for whom its runs are started."""
         return self.resumed_by or self.created_by
 
     @property
@@ -129,7 +134,7 @@ class AssessmentShare(Link):
         return reverse("assessments:shared", args=[self.token])
 
 
-@per_reader(step=lambda attempt, key: veiled.column(attempt.assessment, key))
+@per_reader(step=lambda attempt, key: veiled.redact_column(attempt.assessment, key))
 class Attempt(models.Model):
     """A run of an assessment. A step whose run was deleted counts as not run."""
 
@@ -147,7 +152,7 @@ class Attempt(models.Model):
         return f"run {self.run_id} of assessment {self.assessment_id}"
 
 
-@per_reader(key=veiled.column, data=veiled.finding)
+@per_reader(key=veiled.redact_column, data=veiled.redact_finding)
 class Finding(models.Model):
     """A weakness. Each assessment or failed run that shows it updates the same row.
 
@@ -221,9 +226,9 @@ class Finding(models.Model):
 
     @property
     def where(self) -> str:
-        """`in cache`, or `from shop to cache` where it is about those calls."""
+        """Returns `in cache`, or `from shop to cache` if the finding is about those calls."""
         found = self.shown
-        is_call = {"service", "dependency"} <= {*rules.named(found.kind).identity}
+        is_call = {"service", "dependency"} <= {*rules.get_rule(found.kind).identity}
         if is_call and found.dependency not in ("", found.service):
             return f"from {found.service} to {found.dependency}"
         return f"in {found.service}"

@@ -10,15 +10,15 @@ from apps.notifications.services import notify
 from apps.targets.hidden import as_team_of
 from engine.assessment.lists.results import NOT_REACHED
 from engine.assessment.result import Report, ResultOfTest
-from engine.formats.text import count, shown
+from engine.formats.text import count, display_word
 from engine.records.verdict import Verdict
 
 MAX_LISTED = 10  # new findings, or tests under one heading
 
 
-def ended(assessment: Assessment) -> None:
+def notify_of_end(assessment: Assessment) -> None:
     if assessment.is_list:
-        _list_ended(assessment)
+        _notify_of_list_end(assessment)
         return
     rows = list(assessment.new_findings.filter(state=Finding.State.OPEN))
     with as_team_of(assessment.target):
@@ -41,38 +41,38 @@ def ended(assessment: Assessment) -> None:
         Severity.INFO if is_quiet else Severity.WARNING,
         title,
         lines,
-        change=_change(len(new), closed),
+        change=_change_of_findings(len(new), closed),
     )
 
 
-def _list_ended(assessment: Assessment) -> None:
-    """Says which tests failed, got worse or better, and have no result."""
+def _notify_of_list_end(assessment: Assessment) -> None:
+    """Sends a notification of the tests that failed, got worse or better, or have no result."""
     with as_team_of(assessment.target):
         report, changed = Report.from_dict(assessment.report), find_changes(assessment)
     undecided = [test for test in report.tests if test.verdict is Verdict.UNKNOWN]
     skipped = [test for test in undecided if not test.run]
     sections = {
-        "Failed": [_line(test) for test in report.tests if test.verdict is Verdict.VIOLATED],
+        "Failed": [_test_line(test) for test in report.tests if test.verdict is Verdict.VIOLATED],
         "Got worse": [f"{each.title}: {each.text}" for each in changed if each.worse],
-        "Inconclusive": [_line(test) for test in undecided if test.run],
-        "Skipped": [test.title if test.text == NOT_REACHED else _line(test) for test in skipped],
+        "Inconclusive": [_test_line(test) for test in undecided if test.run],
+        "Skipped": [test.title if test.text == NOT_REACHED else _test_line(test) for test in skipped],
         "Got better": [f"{each.title}: {each.text}" for each in changed if not each.worse],
     }
     lines = [f"{report.headline}."]
     if assessment.target_version:
         lines.append(f"Version: {assessment.target_version}")
     new = assessment.new_findings.filter(state=Finding.State.OPEN).count()
-    if of_findings := _change(new, assessment.closed_findings.count()):
+    if of_findings := _change_of_findings(new, assessment.closed_findings.count()):
         lines.append(of_findings["text"])
     for heading, tests in sections.items():
         lines += [f"{heading}:", *_limit_lines([f"- {test}" for test in tests])] if tests else []
     change = _main_change(changed, assessment.target_version) or of_findings
     is_quiet = assessment.verdict == Verdict.HELD and not sections["Got worse"]
-    title = "Stopped" if assessment.state == Assessment.State.STOPPED else shown(assessment.verdict)
+    title = "Stopped" if assessment.state == Assessment.State.STOPPED else display_word(assessment.verdict)
     _notify(assessment, Severity.INFO if is_quiet else Severity.WARNING, title, lines, change=change)
 
 
-def _line(test: ResultOfTest) -> str:
+def _test_line(test: ResultOfTest) -> str:
     return f"{test.title}: {test.text}" if test.text else test.title
 
 
@@ -87,13 +87,13 @@ def _main_change(changed: list[ChangeOfTest], version: str) -> Change | None:
     return Change(worse=main.worse, text=f"{main.title}: {main.text}", version=version or None)
 
 
-def _change(new: int, fixed: int) -> Change | None:
+def _change_of_findings(new: int, fixed: int) -> Change | None:
     text = ", ".join(count(n, noun) for n, noun in ((new, "new finding"), (fixed, "fixed finding")) if n)
     return Change(worse=bool(new), text=text, version=None) if text else None
 
 
-def waits(assessment: Assessment) -> None:
-    """Once for an assessment: a fault has left the application broken, which a person must know now."""
+def notify_of_wait(assessment: Assessment) -> None:
+    """Warns that a fault has left the application broken, once for each assessment."""
     _notify(assessment, Severity.WARNING, "Assessment waits", [], key=f"{assessment.trigger_of_runs} waits")
 
 
@@ -107,7 +107,7 @@ def _notify(
 ) -> None:
     stored = {"reason": assessment.reason, "lines": lines}
     with as_team_of(assessment.target):
-        visible = veiled.shown(stored, assessment.involved)
+        visible = veiled.redact_value(stored, assessment.involved)
     entry = assessment.target
     name = name_of_list(entry) if assessment.is_list else None
     place = f" in {entry.environment}" if entry.label != entry.name else ""

@@ -18,7 +18,7 @@ KEYS = ("only", *SWITCHES, "fail_on", "like", failover_command.OPTION)
 
 
 def options_from(data: Mapping[str, object]) -> Options:
-    """Raises BadInput with all problems."""
+    """Reads an assessment's options from an API request or a schedule. Raises BadInput with all problems."""
     problems = [Problem(key, f"unknown key; {suggest(key, KEYS)}") for key in data if key not in KEYS]
     problems += [
         Problem(key, "Send true or false.") for key in SWITCHES if not isinstance(data.get(key, False), bool)
@@ -42,7 +42,7 @@ def options_from(data: Mapping[str, object]) -> Options:
         allow_data_loss=bool(data.get("allow_data_loss")),
         like=str(like).strip(),
         locks=bool(data.get("locks")),
-        failover_command=failover_command.read(data.get(failover_command.OPTION)),
+        failover_command=failover_command.read_command(data.get(failover_command.OPTION)),
     )
 
 

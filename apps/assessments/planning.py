@@ -43,7 +43,7 @@ class Planned(NamedTuple):
     operator: str = ""  # the user whose roles limited the plan
 
 
-def planned(
+def plan_assessment(
     target: Target,
     options: Options,
     by: By,
@@ -68,7 +68,7 @@ def planned(
             target, seen | {target.pk}, seen if preview and target.pk not in operated else operated
         )
     with visibility.seeing(reader):
-        calls = seen_calls.of_all(scope.rows)
+        calls = seen_calls.calls_of_services(scope.rows)
     with visibility.everything():
         plan = scope.plan(options, rehearse, calls, offers_restarts=offers_restarts, preview=preview)
     scope.names += [end.name for call in calls for end in (call.caller, call.called) if end.row]
@@ -166,7 +166,7 @@ class _Scope:
         with visibility.everything():  # another team's service may hold them
             limits = objectives.of_application(self._entry)
 
-        def allow(document: Json) -> None:
+        def check_step(document: Json) -> None:
             self._refuse_forbidden_step(document)
             if rehearse and document["faults"]:
                 _refuse_unreachable(document, services, waits=not preview)
@@ -175,7 +175,7 @@ class _Scope:
             services[self._entry.name],
             list(services.values()),
             options=replace(options, max_durations=max_durations, objectives=limits),
-            allow=allow,
+            allow=check_step,
             rehearse=is_live,
             calls=[call.to_engine() for call in calls if self._is_call_to_plan(call)],
             offers_restarts=offers_restarts,

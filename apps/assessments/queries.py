@@ -24,7 +24,7 @@ from engine.formats.text import count
 
 
 class StepState(NamedTuple):
-    """`state` is open, running, done or skipped."""
+    """A step with its runs. `state` is open, running, done or skipped."""
 
     step: Step
     state: str
@@ -32,7 +32,7 @@ class StepState(NamedTuple):
 
 
 def _stored_plan(assessment: Assessment) -> Plan:
-    """A page asks many times, and a large plan is slow to read."""
+    """Returns the stored plan, cached on the row, since a page asks often and a large plan is slow to read."""
     known: tuple[object, Plan] | None = vars(assessment).get("_read_plan")
     if known is None or known[0] is not assessment.plan:
         known = vars(assessment)["_read_plan"] = assessment.plan, Plan.from_dict(assessment.plan)
@@ -55,7 +55,7 @@ def current_run(assessment: Assessment) -> Run | None:
 
 
 def progress_of(assessment: Assessment) -> list[StepState]:
-    """Each step with those of its runs that the reader may see."""
+    """Returns the state of each step, with those of its runs that the reader may see."""
     plan, runs = _stored_plan(assessment), dict[str, list[Run]]()
     attempts = assessment.attempts.filter(run__in=Run.objects.all()).select_related("run")
     for attempt in attempts.defer("run__result", "run__target_document"):
@@ -84,13 +84,15 @@ def progress_in_words(assessment: Assessment) -> str:
 
 
 def findings_of(assessment: Assessment) -> list[tuple[Found, Finding | None]]:
-    """Those of its report, each with its row. A new one gets its row when the assessment ends or waits."""
-    then, stored = findings.names_in(assessment), Finding.objects.filter(target=assessment.target_id)
+    """Returns the report's findings with their rows. A new one has no row until the assessment ends or waits."""
+    then, stored = findings.names_at_planning(assessment), Finding.objects.filter(target=assessment.target_id)
     came_back = FindingEvent.objects.filter(kind=FindingEvent.Kind.BACK, assessment=assessment.pk)
     stored = stored.annotate(is_back=Exists(came_back.filter(finding=OuterRef("pk"))))
     # A row follows renamed services and a report does not. The newer row may be about a namesake.
     rows = {
-        findings.renamed_key(row.shown, names) if (names := findings.other_names(row, then)) else row.key: row
+        findings.renamed_key(row.shown, names)
+        if (names := findings.changed_names(row, then))
+        else row.key: row
         for row in stored.order_by("-pk")
     }
 
@@ -104,7 +106,7 @@ def report_with_resolutions(assessment: Assessment) -> Report:
     """Adds to the stored report what its page shows: its state, and which findings are accepted or fixed."""
     found = findings_of(assessment)
     report = replace(
-        outcomes.concluded(assessment, report_of(assessment)),
+        outcomes.with_verification_verdict(assessment, report_of(assessment)),
         state=assessment.state,
         target_version=assessment.target_version,
         findings=tuple(replace(each, resolution=row.resolution if row else None) for each, row in found),
@@ -122,7 +124,7 @@ def _with_link(test: ResultOfTest) -> ResultOfTest:
 
 
 def latest(target: Target) -> Assessment | None:
-    """The newest one that is no repeat of a finding."""
+    """Returns the service's newest assessment that is not the verification of a fix."""
     newest: Assessment | None = Assessment.objects.filter(target=target, finding=None).first()
     return newest
 
@@ -135,13 +137,13 @@ def active_of(target: Target) -> Assessment | None:
 
 
 def open_findings() -> QuerySet[Finding]:
-    """The most harmful first."""
+    """Returns the open findings, the most harmful first."""
     rows: QuerySet[Finding] = Finding.objects.filter(state=Finding.State.OPEN).select_related("target")
     return rows
 
 
-def arrows(entries: Collection[int]) -> dict[tuple[int, int], str]:
-    """By the keys of a caller and its dependency: `hard` or `optional`, as assessments of these services last measured it."""
+def measured_dependencies(entries: Collection[int]) -> dict[tuple[int, int], str]:
+    """Returns `hard` or `optional` for each pair of caller and dependency keys, as last assessed."""
     whole = Assessment.objects.filter(
         target=OuterRef("pk"), state=Assessment.State.DONE, report__complete=True
     )

@@ -10,7 +10,7 @@ from apps.runs.models import Outcome
 from apps.runs.scoring import outcomes
 from apps.targets.models import Target
 from engine.assessment import Plan, Try, rules
-from engine.assessment.progress.question_answers import answers
+from engine.assessment.progress.question_answers import reasons_unanswered
 from engine.judge.result_parts.journey_result import JourneyResult
 from engine.records.verdict import Verdict
 
@@ -22,60 +22,67 @@ class _Injected(NamedTuple):
     id: str
 
 
-def store(assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
-    """For each service with journeys. A kind of fault has failed while a finding that it showed is not closed."""
-    by_kind = _by_kind(plan, tries)
+def store_outcomes(assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
+    """Stores an outcome for each kind of fault and each service with journeys, for its score.
+
+    A kind of fault has failed while a finding that it showed is not closed.
+    """
+    by_kind = _answered_faults_by_kind(plan, tries)
     keys = {service["name"]: service["key"] for service in assessment.involved}
     unclosed = list(Finding.objects.exclude(state=Finding.State.CLOSED).filter(experiment=None))
     for name in dict.fromkeys([journey.service for journey in plan.journeys] or [plan.entry]):
         if target := Target.objects.filter(pk=keys.get(name)).first():
-            own = [row for row in unclosed if _affected(row) == target.pk]
-            has_wrong_data = any(rules.named(row.shown.kind).category == rules.DATA for row in own)
-            data = None if has_wrong_data else _data(name, tries)  # such a finding caps the score by itself
+            own = [row for row in unclosed if _scored_service_key(row) == target.pk]
+            has_wrong_data = any(rules.get_rule(row.shown.kind).category == rules.DATA for row in own)
+            data = (
+                None if has_wrong_data else _is_data_verified(name, tries)
+            )  # such a finding caps the score by itself
             # An earlier assessment may have asked `hanging` with a partition. That outcome ends with its findings.
             is_replaced = "hang" in by_kind and all(row.fault != "partition" for row in own)
             replaced = [*by_kind, "partition"] if is_replaced else by_kind
             Outcome.objects.filter(target=target, assessed__in=replaced).delete()
             outcomes.add(
-                [_outcome(target, name, kind, faults, own, data) for kind, faults in by_kind.items()]
+                [_build_outcome(target, name, kind, faults, own, data) for kind, faults in by_kind.items()]
             )
 
 
-def _affected(row: Finding) -> int | None:
-    """The key of the service whose score counts it. Assessments of other entry services run its journeys too."""
+def _scored_service_key(row: Finding) -> int | None:
+    """Returns the key of the service whose score counts the finding, whichever entry was assessed."""
     keys: dict[str, int | None] = {service["name"]: service["key"] for service in row.involved}
     return keys.get(row.shown.affected, row.target_id)
 
 
-def _by_kind(plan: Plan, tries: Sequence[Try]) -> dict[str, list[_Injected]]:
+def _answered_faults_by_kind(plan: Plan, tries: Sequence[Try]) -> dict[str, list[_Injected]]:
     by_kind: dict[str, list[_Injected]] = {}
     for tried in tries:
         step = plan.step(tried.step)
         if step.is_repeat or step.is_experiment:  # one has another client, and the other counts by itself
             continue
-        why_unanswered = answers(step, tried.result)
+        why_unanswered = reasons_unanswered(step, tried.result)
         for fault in tried.result.faults:
             if why_unanswered.get(step.question(fault.id)) == "":
                 by_kind.setdefault(fault.name, []).append(_Injected(tried, fault.id))
     return by_kind
 
 
-def _journeys(service: str, tried: Try) -> list[JourneyResult]:
+def _journeys_of_service(service: str, tried: Try) -> list[JourneyResult]:
     return [
         journey for journey in tried.result.journeys if (journey.service or tried.result.target) == service
     ]
 
 
-def _data(service: str, tries: Sequence[Try]) -> bool | None:
-    """True where its workload or an effect of its journeys was read and complete; None where none was read."""
-    journeys = (journey for tried in tries if tried.result.faults for journey in _journeys(service, tried))
+def _is_data_verified(service: str, tries: Sequence[Try]) -> bool | None:
+    """Returns True if the service's writes were read back and none is missing, or else None."""
+    journeys = (
+        journey for tried in tries if tried.result.faults for journey in _journeys_of_service(service, tried)
+    )
     of_workloads = (tried.result.operations for tried in tries if tried.result.target == service)
     if any(operations and operations.acknowledged and operations.lost == 0 for operations in of_workloads):
         return True
     return any(effect.verdict is Verdict.HELD for journey in journeys for effect in journey.effects) or None
 
 
-def _outcome(
+def _build_outcome(
     target: Target,
     name: str,
     kind: str,
@@ -83,13 +90,13 @@ def _outcome(
     findings: Sequence[Finding],
     data: bool | None,
 ) -> Outcome:
-    """`name` is that of the service in the plan."""
+    """Returns the unsaved outcome of one kind of fault. `name` is that of the service in the plan."""
     own, last = [row for row in findings if row.fault == kind], faults[-1].tried
-    recovers = not any(rules.named(row.shown.kind).category == rules.RECOVERY for row in own)
+    recovers = not any(rules.get_rule(row.shown.kind).category == rules.RECOVERY for row in own)
     times = [
         under.time_to_recover_from_injected
         for tried, fault in faults
-        for journey in _journeys(name, tried)
+        for journey in _journeys_of_service(name, tried)
         for under in journey.faults
         if under.fault == fault and under.time_to_recover_from_injected is not None
     ]

@@ -18,10 +18,10 @@ from apps.assessments.planning import Planned
 from apps.assessments.queries import (
     StepState,
     active_of,
-    arrows,
     current_run,
     findings_of,
     latest,
+    measured_dependencies,
     open_findings,
     plan_of,
     progress_of,
@@ -47,12 +47,12 @@ __all__ = [
     "StepState",
     "accept",
     "active_of",
-    "arrows",
     "begin",
     "current_run",
     "findings_of",
     "latest",
     "limit_wait",
+    "measured_dependencies",
     "new_assessment",
     "open_findings",
     "plan_of",
@@ -84,9 +84,9 @@ def preview(target: Target, options: Options = USUAL, *, by: By, rehearse: bool 
     `rehearse` also asks the live nodes what they support.
     """
     if rehearse and isinstance(by, str):  # a page watches calls in a separate request, which checks the role
-        _watching.watch(target)
-    plan, involved, _ = planning.planned(target, options, by, rehearse=rehearse, preview=True)
-    return Plan.from_dict(veiled.shown(plan.to_dict(), involved, Plan))
+        _watching.watch_calls(target)
+    plan, involved, _ = planning.plan_assessment(target, options, by, rehearse=rehearse, preview=True)
+    return Plan.from_dict(veiled.redact_value(plan.to_dict(), involved, Plan))
 
 
 def prepare(target: Target, options: Options, by: By) -> Planned:
@@ -95,8 +95,8 @@ def prepare(target: Target, options: Options, by: By) -> Planned:
     This waits for the live nodes, so call it outside a transaction.
     """
     with host_snapshot.taken():
-        _watching.watch(target)
-        return planning.planned(target, options, by, offers_restarts=True)
+        _watching.watch_calls(target)
+        return planning.plan_assessment(target, options, by, offers_restarts=True)
 
 
 def begin(
@@ -136,7 +136,7 @@ def new_assessment(target: Target, options: Options, prepared: Planned, by: By, 
         target=target,
         options=replace(options, known=None).to_dict(),  # `known` names calls that some teams can't see
         plan=plan.to_dict(),
-        report=reporting.report(plan, []).to_dict(),
+        report=reporting.build_report(plan, []).to_dict(),
         involved=prepared.involved,
         steps=len(plan.all_steps),
         states=[OPEN] * len(plan.all_steps),
@@ -155,12 +155,12 @@ def _reuse_or_replace_request(new: Assessment) -> Assessment | None:
     """
     same = {"target": new.target, "finding": new.finding, "created_by": new.created_by, "attempts": None}
     for pk in Assessment.objects.filter(**same, state=State.ASKED).values_list("pk", flat=True):
-        other = course.locked(pk)
+        other = course.lock_assessment(pk)
         if (
             (other.plan, other.options, other.target_version) == (new.plan, new.options, new.target_version)
             and other.approval
             and other.approval.waiting
-            and other.approval.scope == consent.scope(new)
+            and other.approval.scope == consent.approval_scope(new)
         ):
             return other
         stop(other, new.created_by, "A new plan has replaced it.")
@@ -187,7 +187,7 @@ def _save_unless_another_is_active(assessment: Assessment) -> None:
 def _run_or_ask_for_approval(assessment: Assessment) -> None:
     """Starts or resumes the assessment and writes the audit entry, or else asks for the approval that it lacks."""
     if assessment.steps and not consent.is_given(assessment):
-        consent.ask(assessment)
+        consent.request_approval(assessment)
         return
     is_new = not assessment.attempts.exists()
     if assessment.restart:
@@ -225,7 +225,7 @@ def follow_approval(approval: Approval) -> None:
             .values_list("pk", flat=True)
             .first()
         )
-        assessment = course.locked(pk) if pk else None
+        assessment = course.lock_assessment(pk) if pk else None
     if approval.state == Approval.State.REFUSED:
         if assessment:
             with everything():
@@ -237,15 +237,15 @@ def follow_approval(approval: Approval) -> None:
     consent.refuse_changed_scope(assessment, approval)
     trigger = "hand" if assessment.resumed_by else assessment.trigger
     gate.check_early(gate.Request(assessment.target, trigger=trigger, operator=assessment.operator))
-    with veiled.errors(assessment), everything():
-        consent.give(assessment)
+    with veiled.redact_errors(assessment), everything():
+        consent.mark_approved(assessment)
         _run_or_ask_for_approval(assessment)
 
 
 def stop(assessment: Assessment, by: By, reason: str = "") -> None:
     """Stops the assessment and aborts its active run. Raises Refused if the assessment has already ended."""
     with everything(), transaction.atomic():
-        stored = course.locked(assessment.pk)
+        stored = course.lock_assessment(assessment.pk)
         if not stored.active:
             raise Refused(f"Assessment {stored.pk} has already ended.")
         record(
@@ -258,7 +258,7 @@ def stop(assessment: Assessment, by: By, reason: str = "") -> None:
         if run := current_run(stored):
             abort(run, str(by))
         course.end(stored, State.STOPPED, reason or f"Stopped by {by}.")
-        consent.withdraw(stored, str(by))
+        consent.withdraw_request(stored, str(by))
     assessment.refresh_from_db()
 
 
@@ -278,7 +278,7 @@ def resume(
         allow_data_loss or assessment.options.get("allow_data_loss")
     ):
         consent.refuse_without_role(assessment)
-        with veiled.errors(assessment), everything():
+        with veiled.redact_errors(assessment), everything():
             planning.refuse_new_risks(
                 assessment.target, Plan.from_dict(assessment.plan), open_steps(assessment), stateless
             )
@@ -292,13 +292,13 @@ def run_remaining(
     assessment: Assessment, by: By, confirmation: str = "", *, allow_data_loss: bool = False
 ) -> None:
     """Continues a finished assessment with the steps that a quick or partial plan left out. Raises Refused."""
-    with veiled.errors(assessment), everything():
-        stored = course.locked(assessment.pk)
+    with veiled.redact_errors(assessment), everything():
+        stored = course.lock_assessment(assessment.pk)
         if stored.state != State.DONE:
             raise Refused(f"Assessment {stored.pk} is not done.", "Wait for it to end, or resume it.")
         if not remaining_steps(stored):
             raise Refused(f"Assessment {stored.pk} has no remaining steps.", course.ANEW)
-        course.extend(stored)
+        course.extend_to_full_plan(stored)
         stored.save()
     resume(stored, by, confirmation, allow_data_loss=allow_data_loss)  # `resume` now checks the full plan
     assessment.refresh_from_db()
@@ -327,8 +327,8 @@ def _resume_or_restart(
     """Has a stopped or waiting assessment go on in the name of `by`, with a restart first if `restart` is set."""
     consent.refuse_without_role(assessment)
     gate.check_early(gate.Request(assessment.target))
-    with veiled.errors(assessment), everything(), transaction.atomic():
-        stored = course.locked(assessment.pk)
+    with veiled.redact_errors(assessment), everything(), transaction.atomic():
+        stored = course.lock_assessment(assessment.pk)
         if stored.state not in (State.STOPPED, State.WAITING):
             what = "has ended" if stored.state == State.DONE else "is not stopped"
             raise Refused(f"Assessment {stored.pk} {what}.")
@@ -349,7 +349,7 @@ def _resume_or_restart(
 @transaction.atomic
 def limit_wait(assessment: Assessment, seconds: float) -> None:
     """Sets how long the application may stay broken, until the assessment stops."""
-    stored = course.locked(assessment.pk)
+    stored = course.lock_assessment(assessment.pk)
     stored.options = {**stored.options, "max_wait": seconds}
     stored.save(update_fields=["options"])
 
@@ -365,7 +365,7 @@ def restartable(assessment: Assessment) -> list[str]:
         plan, tries = Plan.from_dict(assessment.plan), course.tries_of(assessment)
         step = next_action(plan, tries).step
     names = [step.service] if step and step in plan.repairs and step.key != CHECK else []
-    return list(veiled.shown(names, assessment.involved))
+    return list(veiled.redact_value(names, assessment.involved))
 
 
 def _limit_to_agreed_kills(prepared: Planned, finding: Finding, question: str) -> Planned:
@@ -378,11 +378,11 @@ def _limit_to_agreed_kills(prepared: Planned, finding: Finding, question: str) -
     with everything():
         runs = [case.run for case in finding.shown.other_cases]
         if earlier := Assessment.objects.filter(Q(pk=finding.assessment_id) | Q(attempts__run__in=runs)):
-            plans = (agreed_kills.of_plan(Plan.from_dict(each.plan), each.involved) for each in earlier)
+            plans = (agreed_kills.kills_in_plan(Plan.from_dict(each.plan), each.involved) for each in earlier)
             agreed = {token for kills in plans for token in kills}
         else:
-            agreed = agreed_kills.earlier(prepared.involved)
-    limited = agreed_kills.limited(prepared, agreed, remedy)
+            agreed = agreed_kills.default_tokens(prepared.involved)
+    limited = agreed_kills.limit_to_agreed(prepared, agreed, remedy)
     left_out = {gap.question for gap in limited.plan.not_tested if gap.remedy == remedy}
     if not limited.plan.steps or question in left_out:
         raise Refused("Can't verify the fix: the test now needs an additional kill, stop or restart.", remedy)
@@ -397,7 +397,7 @@ def run_again(
     The finding is closed if that assessment passes. Raises Refused if the test can no longer be planned.
     """
     with everything():
-        as_assessed = findings.as_assessed(row)
+        as_assessed = findings.last_assessed_finding(row)
         earlier_options = Options.from_dict(row.assessment.options) if row.assessment else USUAL
         options = verification.options_for(
             as_assessed,

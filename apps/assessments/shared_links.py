@@ -20,7 +20,7 @@ from engine.errors import EngineError, Refused
 
 
 def create_link(assessment: Assessment, days: object, by: str) -> AssessmentShare:
-    """Raises BadInput or Refused."""
+    """Creates a link to an ended assessment that lasts `days` days. Raises BadInput or Refused."""
     ends_at = expiry(days)
     if assessment.active:
         raise Refused(f"Assessment {assessment.pk} is still active.", "Share it after it ends.")
@@ -52,7 +52,7 @@ def revoke(request: HttpRequest, pk: int) -> HttpResponse:
 def shared_page(request: HttpRequest, token: str) -> HttpResponse:
     def render_page(link: AssessmentShare) -> HttpResponse:
         """Renders without the request, because all readers get the same cached page."""
-        context = paper.context(link.assessment) | {
+        context = paper.paper_context(link.assessment) | {
             "paper": True,
             "share": link,
             "sheets": (*SHEETS[1:], "css/assessments.css"),

@@ -33,42 +33,44 @@ HIDDEN_CALL = "(hidden)"
 
 
 def veil_of(row: Any) -> Veil:
-    """Of an assessment or a finding, for the present reader."""
+    """Returns what hides other teams' services in this assessment or finding from the present reader."""
     if not is_limited():
         return Veil()
     return once((Veil, type(row), row.pk), lambda: Veil(row.involved))
 
 
-def column(row: Any, stored: Any) -> Any:
-    """For `per_reader`."""
+def redact_column(row: Any, stored: Any) -> Any:
+    """Returns a stored value of the row, with neutral names for the services of other teams."""
     veil = veil_of(row)
-    return _shown(stored, veil) if veil else stored
+    return _redact_nested(stored, veil) if veil else stored
 
 
-def listed(kind: Any, renamed: Any, veil: Veil) -> Any:
+def keep_listed_fields(kind: Any, renamed: Any, veil: Veil) -> Any:
     """Keeps only the listed fields if the veil hides a service. `kind` is the type of `renamed`."""
     return Reader(_sharing.TABLE, set(veil.names.values())).read(kind, renamed) if veil else renamed
 
 
-def plan(row: Any, stored: Json) -> Any:
-    """For `per_reader`."""
-    return listed(Plan, column(row, stored), veil_of(row))
+def redact_plan(row: Any, stored: Json) -> Any:
+    """Returns the stored plan as the present reader may see it."""
+    return keep_listed_fields(Plan, redact_column(row, stored), veil_of(row))
 
 
-def report(row: Any, stored: Json) -> Any:
-    """For `per_reader`."""
-    shown = _private.of_report(stored, _visible_services(row), sees_all=not veil_of(row))
+def redact_report(row: Any, stored: Json) -> Any:
+    """Returns the stored report as the present reader may see it."""
+    shown = _private.redact_report(stored, _visible_services(row), sees_all=not veil_of(row))
     if shown.get("tests") and (veil_of(row) or hidden.known().hidden):
         shown["tests"] = [
             test | {"text": _text_of_test(test, shown, veil_of(row))} for test in shown["tests"]
         ]
-    shown = column(row, shown | {"calls": []})
-    shown = listed(Report, shown | {"calls": veil_of(row).calls(stored.get("calls", ()))}, veil_of(row))
+    shown = redact_column(row, shown | {"calls": []})
+    shown = keep_listed_fields(
+        Report, shown | {"calls": veil_of(row).calls(stored.get("calls", ()))}, veil_of(row)
+    )
     return public_report(shown) if row.is_public else _private.with_cleanup_texts(shown)
 
 
 def _text_of_test(test: Json, shown: Json, veil: Veil) -> str:
-    """A test repeats the text of a finding, of a run or of a reason. The reader gets what they see of that."""
+    """Returns the test's text as the reader may see it. It quotes a finding, a run or a reason."""
     if test["findings"]:
         return next(
             (str(each["text"]) for each in shown["findings"] if each["key"] == test["findings"][0]), ""
@@ -82,7 +84,9 @@ def _text_of_test(test: Json, shown: Json, veil: Veil) -> str:
         return str(test["text"])
     if test["question"] == EXPERIMENT and test["service"] in veil.names:
         return f"{LEFT_OUT}."
-    return _private.UNTRIED if test["question"] == CALLS else str(_shown(test["text"], veil, "reason"))
+    return (
+        _private.UNTRIED if test["question"] == CALLS else str(_redact_nested(test["text"], veil, "reason"))
+    )
 
 
 def _headlines_of(keys: Sequence[int]) -> dict[int, str]:
@@ -92,37 +96,39 @@ def _headlines_of(keys: Sequence[int]) -> dict[int, str]:
 
 
 def public_report(stored: Json) -> Json:
-    """For people without a login. The services of other teams must have their neutral names already."""
-    shown = _private.of_report(stored, (), sees_all=False) | {
-        key: [public(Finding.from_dict(one)).to_dict() for one in stored.get(key, ())]
+    """Returns the report for readers without a login. Other teams' services must have neutral names already."""
+    shown = _private.redact_report(stored, (), sees_all=False) | {
+        key: [public_finding(Finding.from_dict(one)).to_dict() for one in stored.get(key, ())]
         for key in _private.LISTS
     }
     shown = Reader(_sharing.TABLE, is_anonymous=True).read(Report, shown)
-    return _private.with_cleanup_texts(_shown(shown, PublicVeil()))
+    return _private.with_cleanup_texts(_redact_nested(shown, PublicVeil()))
 
 
-def options(row: Any, stored: Json) -> Any:
-    """For `per_reader`."""
+def redact_options(row: Any, stored: Json) -> Any:
+    """Returns the stored options as the present reader may see them."""
     return (
-        listed(Options, column(row, stored | {"calls": [], "known": None}), veil_of(row))
+        keep_listed_fields(Options, redact_column(row, stored | {"calls": [], "known": None}), veil_of(row))
         if veil_of(row)
         else stored
     )
 
 
-def finding(row: Any, stored: Json) -> Any:
-    """For `per_reader`."""
+def redact_finding(row: Any, stored: Json) -> Any:
+    """Returns the stored finding as the present reader may see it."""
     if stored.get("kind") in _private.OF_ALERTS and hidden.known().hidden:
         run = Run.objects.defer("result").filter(pk=row.run_id).first()
         if not run or run.veil.alerts.hidden_labels:
             stored = _private.without_alerts(stored)
-    shown = column(row, _private.of_finding(stored, _visible_services(row), sees_all=not veil_of(row)))
-    return listed(Finding, shown, veil_of(row))
+    shown = redact_column(
+        row, _private.redact_finding(stored, _visible_services(row), sees_all=not veil_of(row))
+    )
+    return keep_listed_fields(Finding, shown, veil_of(row))
 
 
-def public(found: Finding) -> Finding:
-    """For people without a login, who see nothing of any service's logs and code."""
-    shown = _private.of_finding(_private.without_alerts(found.to_dict()), (), sees_all=False) | {
+def public_finding(found: Finding) -> Finding:
+    """Returns the finding for readers without a login, who see no logs and no code."""
+    shown = _private.redact_finding(_private.without_alerts(found.to_dict()), (), sees_all=False) | {
         "missing": ""
     }
     return Finding.from_dict(Reader(_sharing.TABLE, is_anonymous=True).read(Finding, shown))
@@ -132,21 +138,24 @@ def _visible_services(row: Any) -> set[str]:
     return {service["name"] for service in row.involved} - veil_of(row).names.keys()
 
 
-def reason(row: Any, stored: str) -> str:
-    """For `per_reader`: a text that may quote the error of a run."""
+def redact_reason(row: Any, stored: str) -> str:
+    """Returns a text that may quote the error of a run, as the present reader may see it."""
     veil = veil_of(row)
-    return _shown(stored, veil, "reason") if veil else stored
+    return _redact_nested(stored, veil, "reason") if veil else stored
 
 
-def shown(stored: Any, involved: Sequence[Involved], kind: Any = None) -> Any:
-    """What is in no row, such as a preview. The reader sees the first of `involved`. An object needs its `kind`."""
+def redact_value(stored: Any, involved: Sequence[Involved], kind: Any = None) -> Any:
+    """Redacts a value that is in no row, such as a preview, for the present reader.
+
+    The reader always sees the first of `involved`. An object needs its type as `kind`.
+    """
     veil = Veil(involved) if is_limited() else Veil()
-    return listed(kind, _shown(stored, veil), veil) if veil else stored
+    return keep_listed_fields(kind, _redact_nested(stored, veil), veil) if veil else stored
 
 
 @contextmanager
-def errors(row: Any) -> Iterator[None]:
-    """Around work that sees all services, and may name one in its refusal."""
+def redact_errors(row: Any) -> Iterator[None]:
+    """Hides the services of other teams in an EngineError of the block, and raises it as Refused."""
     try:
         yield
     except EngineError as error:
@@ -155,17 +164,18 @@ def errors(row: Any) -> Iterator[None]:
         raise
 
 
-def _shown(value: Any, veil: Veil, key: str = "") -> Any:
+def _redact_nested(value: Any, veil: Veil, key: str = "") -> Any:
+    """Walks through a JSON value, and removes what the veil hides. `key` is the value's own key."""
     if key in FIXED:
         return value
     if isinstance(value, str):
         return veil.error(call_names.in_text(value)) if key in ("reason", "pace") else veil.text(value)
     if key == "entries":  # without any, it would claim that all calls were tried
         return [HIDDEN_CALL] if value else []
-    if isinstance(value, dict) and (private := faults.named(key).private_parameters):
+    if isinstance(value, dict) and (private := faults.find_fault_class(key).private_parameters):
         value = {name: item for name, item in value.items() if name not in private}
     if isinstance(value, list):
-        return [_shown(item, veil, "services" if key == "services" else "") for item in value]
+        return [_redact_nested(item, veil, "services" if key == "services" else "") for item in value]
     if key == "document":  # its probes and journeys have details that no name reveals
         value = {name: value[name] for name in ("name", "target", "faults") if name in value}
     if isinstance(value, dict) and key == "journeys":  # their names by other names
@@ -173,17 +183,19 @@ def _shown(value: Any, veil: Veil, key: str = "") -> Any:
     if isinstance(value, dict) and key == "services" and value["name"] in veil.names:
         value = {"name": value["name"], "kind": "", "nodes": 0}
     if isinstance(value, dict) and value.get("question") == EXPERIMENT and "remedy" in value:
-        value = _skipped_experiment(value, veil)
+        value = _redact_skipped_experiment(value, veil)
     if isinstance(value, dict) and value.get("library") and "fix" in value:
         # The fix for a library names no service: its `redis` is code.
-        return {name: item if name == "fix" else _shown(item, veil, name) for name, item in value.items()}
+        return {
+            name: item if name == "fix" else _redact_nested(item, veil, name) for name, item in value.items()
+        }
     if isinstance(value, dict):
-        return {name: _shown(item, veil, name) for name, item in value.items()}
+        return {name: _redact_nested(item, veil, name) for name, item in value.items()}
     return value
 
 
-def _skipped_experiment(gap: Json, veil: Veil) -> Json:
-    """Why a saved experiment can't run may quote its document, which only its team sees."""
+def _redact_skipped_experiment(gap: Json, veil: Veil) -> Json:
+    """Withholds from other teams why an experiment can't run, since that may quote its document."""
     name = {"experiment": veil.text(gap["experiment"])} if "experiment" in gap else {}
     is_withheld = veil.is_anonymous or gap["service"] in veil.names
     return gap | name | ({"reason": f"{LEFT_OUT}.", "remedy": ""} if is_withheld else {})

@@ -10,10 +10,10 @@ from django.views.decorators.http import require_http_methods, require_POST, req
 from apps import paging
 from apps.assessments import _watching, page, services
 from apps.assessments._finding_views import accept as accept
-from apps.assessments._finding_views import again as again
 from apps.assessments._finding_views import finding as finding
 from apps.assessments._finding_views import findings as findings
 from apps.assessments._finding_views import reopen as reopen
+from apps.assessments._finding_views import verify_fix as verify_fix
 from apps.assessments.models import Assessment
 from apps.assessments.options import limit_to_changes
 from apps.assessments.page import data_loss, selected_steps, traced
@@ -70,14 +70,14 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
         locks="locks" in given,
     )
     typed_command = request.POST.get("failover_command", "").strip()  # no link fills it in
-    command, command_error = _command(typed_command, request)
+    command, command_error = _read_failover_command(typed_command, request)
     options = replace(options, failover_command=command)
     budget, budget_error = given.get("budget", ""), ""
     try:
         options = limit_to_changes(options, target, budget) if budget else options
     except BadInput as error:
         budget_error = error.problems[0].message
-    steps = selected_steps.read(given, target.name)
+    steps = selected_steps.read_selection(given, target.name)
     context: dict[str, object] = {"target": target, "options": options, "latest": services.latest(target)}
     context["is_watched"] = calls.is_fresh(target)
     context |= {"typed_command": typed_command, "command_error": command_error}
@@ -91,7 +91,7 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
         elif starts and steps.offered and not steps.selected:
             context["error"] = "Select at least one step."
         elif starts:
-            chosen = steps.applied(options)
+            chosen = steps.options_to_run(options)
             prepared, offered = services.prepare(target, chosen, request.user), steps.offered
             if offered and any(
                 (step.reach or step.writes_data)
@@ -122,8 +122,8 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
             if access and access["is_slow"] and request.method != "POST" and not is_late_load:
                 return render(request, "assessments/plan.html", context | {"loads_late": True})
             context |= page.store_choices(target)
-            offer = services.preview(target, steps.offering(options), by=request.user)
-            context |= pages_plan.context(offer, steps.unselected(options))
+            offer = services.preview(target, steps.options_to_show(options), by=request.user)
+            context |= pages_plan.plan_context(offer, steps.unselected_keys(options))
             unmarked = data_loss.find_unmarked(offer, target)
             context["markable"] = [row for row in unmarked if request.user.has_perm("accounts.edit", row)]
     except EngineError as error:
@@ -133,10 +133,10 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
 
 @require_POST
 def watch(request: HttpRequest, pk: int) -> HttpResponse:
-    """The plan's page asks for this once it is shown, since watching takes a moment."""
+    """Records the service's calls. The plan's page asks for this after loading, as it takes a moment."""
     target = get_object_or_404(Target.objects.select_related("environment"), pk=pk)
-    _watching.watch(target)
-    return call_views.part(request, target, has_changed=bool(target.seen_calls.get("calls")))
+    _watching.watch_calls(target)
+    return call_views.render_offers(request, target, has_changed=bool(target.seen_calls.get("calls")))
 
 
 @require_POST
@@ -148,10 +148,10 @@ def mark_stateless(request: HttpRequest, pk: int) -> HttpResponse:
     return HttpResponse(status=204, headers={"HX-Trigger": "service-marked"})
 
 
-def _command(typed: str, request: HttpRequest) -> tuple[str, str]:
-    """Returns the failover command, or else why it can't be used."""
+def _read_failover_command(typed: str, request: HttpRequest) -> tuple[str, str]:
+    """Returns the failover command and "", or else "" and why it can't be used."""
     try:
-        command = failover_command.read(typed)
+        command = failover_command.read_command(typed)
         problems = problems_of_command(command, request.user)
     except BadInput as error:
         return "", error.problems[0].message
@@ -162,7 +162,7 @@ def _may_be_production(target: Target) -> bool:
     return target.environment.guarded or "prod" in target.environment.name.lower()
 
 
-def _assessment(pk: int) -> Assessment:
+def _get_assessment(pk: int) -> Assessment:
     rows = Assessment.objects.select_related("target__environment", "finding")
     assessment: Assessment = get_object_or_404(rows, pk=pk)
     return assessment
@@ -170,42 +170,42 @@ def _assessment(pk: int) -> Assessment:
 
 @require_safe
 def detail(request: HttpRequest, pk: int) -> HttpResponse:
-    assessment = _assessment(pk)
+    assessment = _get_assessment(pk)
     links = [(link, request.build_absolute_uri(link.get_absolute_url())) for link in assessment.shares.all()]
-    return render(request, "assessments/detail.html", pages.context(assessment) | {"shares": links})
+    return render(request, "assessments/detail.html", pages.page_context(assessment) | {"shares": links})
 
 
 @require_safe
 def progress(request: HttpRequest, pk: int) -> HttpResponse:
-    """The progress alone, or the whole assessment where more has changed since the page has `seen` it.
+    """Renders only the progress, or the whole assessment if more has changed than the page has `seen`.
 
     With `calls`, it is the table of calls, if that has changed since the event with this number.
     """
-    assessment = _assessment(pk)
+    assessment = _get_assessment(pk)
     if "calls" in request.GET:
         run = traced.tracing_run(assessment)
         if run is None or str(traced.last_change(run)) == request.GET["calls"]:
             return HttpResponse(status=204)
         return render(request, "assessments/results/_traced.html", pages.live_calls(assessment, run))
-    now = pages.progress(assessment)
+    now = pages.progress_context(assessment)
     if now["seen"] == request.GET.get("seen"):
         return render(request, "assessments/progress/_progress.html", now)
-    response = render(request, "assessments/_assessment.html", pages.context(assessment))
+    response = render(request, "assessments/_assessment.html", pages.page_context(assessment))
     response["HX-Retarget"] = "#assessment"
     return response
 
 
 @require_safe
 def export(request: HttpRequest, pk: int, form: str) -> HttpResponse:
-    return files.download_file(request, _assessment(pk), form)
+    return files.download_file(request, _get_assessment(pk), form)
 
 
-def _act(request: HttpRequest, pk: int, action: Callable[..., object]) -> HttpResponse:
-    assessment = _assessment(pk)
+def _perform_action(request: HttpRequest, pk: int, action: Callable[..., object]) -> HttpResponse:
+    assessment = _get_assessment(pk)
     try:
         action(assessment, request.user)
     except NeedsConsent as error:
-        return data_loss.question(request, error, assessment.get_absolute_url())
+        return data_loss.render_consent_page(request, error, assessment.get_absolute_url())
     except EngineError as error:
         messages.error(request, str(error))
     return redirect(assessment)
@@ -213,20 +213,22 @@ def _act(request: HttpRequest, pk: int, action: Callable[..., object]) -> HttpRe
 
 @require_POST
 def stop(request: HttpRequest, pk: int) -> HttpResponse:
-    return _act(request, pk, services.stop)
+    return _perform_action(request, pk, services.stop)
 
 
 @require_POST
 def resume(request: HttpRequest, pk: int) -> HttpResponse:
-    return _act(request, pk, partial(services.resume, allow_data_loss=CONFIRMED in request.POST))
+    return _perform_action(request, pk, partial(services.resume, allow_data_loss=CONFIRMED in request.POST))
 
 
 @require_POST
 def run_remaining(request: HttpRequest, pk: int) -> HttpResponse:
     typed, is_allowed = request.POST.get("confirm", ""), CONFIRMED in request.POST
-    return _act(request, pk, partial(services.run_remaining, confirmation=typed, allow_data_loss=is_allowed))
+    return _perform_action(
+        request, pk, partial(services.run_remaining, confirmation=typed, allow_data_loss=is_allowed)
+    )
 
 
 @require_POST
 def restart(request: HttpRequest, pk: int) -> HttpResponse:
-    return _act(request, pk, services.restart)
+    return _perform_action(request, pk, services.restart)

@@ -54,7 +54,7 @@ def with_versions(rows: Iterable[Row]) -> list[Row]:
     return rows
 
 
-def sent_by(request: HttpRequest) -> int | None:
+def posted_version(request: HttpRequest) -> int | None:
     """Returns the version that a form has sent. A script's post may have none."""
     text = request.POST.get("version", "")
     return int(text) if text.isdecimal() and len(text) < 10 else None
@@ -68,7 +68,7 @@ def refuse_stale(row: Model | None, seen: int | None) -> None:
 
 
 @contextmanager
-def saving(row: Model | None, seen: int | None) -> Iterator[None]:
+def lock_unless_stale(row: Model | None, seen: int | None) -> Iterator[None]:
     """Opens a transaction in which no other save of the row can come first. Raises Stale."""
     with transaction.atomic():
         if row is not None and seen is not None:

@@ -53,7 +53,8 @@ class RecordingForm(forms.Form):
             raise forms.ValidationError("Use the recording or curl commands, not both.")
         return data | {"source": file.read(MAX_BYTES + 1) if file else text.encode()}
 
-    def blame(self, error: EngineError) -> None:
+    def add_engine_error(self, error: EngineError) -> None:
+        """Shows each problem of the error at the field that caused it."""
         for problem in error.problems if isinstance(error, BadInput) else [Problem("url", str(error))]:
             field = problem.where.partition(".")[0]
             if field == "text":  # discovery's name for the address
@@ -89,13 +90,13 @@ def add(request: HttpRequest) -> HttpResponse:
                 needs_access = any(not node.control for node in remote_nodes(target.to_engine()))
                 page = "assessments:plan" if needs_access else "applications:detail"
             else:
-                target = _setups.begin(url, source, cast("User", request.user), team).target
+                target = _setups.begin_setup(url, source, cast("User", request.user), team).target
                 page = "setup"
             if "team" in form.fields and target.created_at >= began:
                 messages.success(request, f"{target.name} {team_choice.describe_addition(target)}.")
             return redirect(page, target.pk)
         except EngineError as error:
-            form.blame(error)
+            form.add_engine_error(error)
     form.fields["url"].widget.attrs["autofocus"] = True
     return render(request, "dashboard/address.html", {"form": form}, status=400 if form.is_bound else 200)
 
@@ -110,53 +111,62 @@ def _add_cluster(request: HttpRequest, url: str, team: Json) -> Target:
 
 @require_http_methods(["GET", "HEAD", "POST"])
 def detail(request: HttpRequest, pk: int) -> HttpResponse:
-    """The choice of requests, the progress or the result. A POST starts the requests, or completes the result."""
+    """Shows a set-up's choice of requests, its progress or its result. A POST takes the next step."""
     target = get_object_or_404(Target, pk=pk)
-    if not (setup := _setups.latest(target, cast("User", request.user))):
+    if not (setup := _setups.latest_setup(target, cast("User", request.user))):
         return redirect("targets:detail", pk)
     form = RecordingForm(request.POST, request.FILES) if "text" in request.POST else RecordingForm()
-    context: dict[str, object] = {"target": target, "setup": setup, "form": form, "name": _name(target)}
+    context: dict[str, object] = {
+        "target": target,
+        "setup": setup,
+        "form": form,
+        "name": _application_name(target),
+    }
     if request.method == "POST":
         try:
-            _continue(request, setup, form)
+            _take_next_step(request, setup, form)
             return redirect("setup", pk)
         except BadInput as error:
             context["refusal"] = error.problems[0].message
         except EngineError as error:
             context["refusal"] = str(error)
     if setup.state == Setup.State.DONE:
-        context |= _result(setup)
+        context |= _result_context(setup)
     return render(request, "dashboard/setup.html", context, status=400 if request.method == "POST" else 200)
 
 
-def _continue(request: HttpRequest, setup: Setup, form: RecordingForm) -> None:
+def _take_next_step(request: HttpRequest, setup: Setup, form: RecordingForm) -> None:
+    """Sends the selected requests, or repeats a finished set-up with a new recording or a store's login."""
     if setup.state != Setup.State.DONE:
         chosen = set(request.POST.getlist("request"))
-        _setups.start(setup, {i for i in range(len(setup.requests)) if str(i) in chosen})
+        _setups.queue_replay(setup, {i for i in range(len(setup.requests)) if str(i) in chosen})
     elif form.is_bound:
         if not (form.is_valid() and form.cleaned_data["source"]):
             raise Refused("Paste curl commands or choose a recording, but not both.")
-        _setups.repeat(setup, form.cleaned_data["source"])
+        _setups.repeat_setup(setup, form.cleaned_data["source"])
     else:
-        locked = {str(row.pk): row for row in setup_stores.without_login(with_workers(setup.target))}
+        locked = {str(row.pk): row for row in setup_stores.stores_without_login(with_workers(setup.target))}
         if store := locked.get(request.POST.get("store", "")):
             setup_stores.save_login(store, request.POST.get("url", ""), cast("User", request.user))
-            _setups.repeat(setup)
+            _setups.repeat_setup(setup)
 
 
-def _name(target: Target) -> str:
+def _application_name(target: Target) -> str:
     rows = with_workers(target)
     found = applications({row.pk: row.name for row in rows}, {row.pk: row.kind for row in rows})
     return next((one.label for one in found if one.entry == target.pk), target.name)
 
 
-def _result(setup: Setup) -> dict[str, object]:
-    """A journey without a data check needs the login of a store, or else other requests. A failover needs that login."""
+def _result_context(setup: Setup) -> dict[str, object]:
+    """Returns the context of a finished set-up, with the stores whose login is still needed.
+
+    A journey without a data check needs such a login, or else other requests. A failover needs the login.
+    """
     services = with_workers(setup.target)
     journey = definition_of(setup.journey.document) if setup.journey else None
     checks_data = bool(journey and journey.effects)
     writes = bool(journey and any(step.changes_data for step in journey.steps))
-    locked = setup_stores.without_login(services) if writes and not setup.error else []
+    locked = setup_stores.stores_without_login(services) if writes and not setup.error else []
     locked = outermost_failovers(locked) if checks_data else locked
     return {
         "services": services,

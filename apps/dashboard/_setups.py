@@ -52,7 +52,7 @@ State = Setup.State
 log = logging.getLogger(__name__)
 
 
-def begin(url: str, source: bytes | None, by: User, team: Json | None = None) -> Setup:
+def begin_setup(url: str, source: bytes | None, by: User, team: Json | None = None) -> Setup:
     """Adds the service unless it is known, after a GET of the address. Raises EngineError.
 
     `team` has the key of that name for the documents of new services.
@@ -75,7 +75,7 @@ def begin(url: str, source: bytes | None, by: User, team: Json | None = None) ->
             "Open the service's page, and select “Add journey”.",
         )
     service = target.to_engine() if target else found.service
-    paste = _read(source, service) if source else None
+    paste = _read_recording(source, service) if source else None
     notes = list(map(": ".join, cluster.problems.items()))
     if target is None and cluster.services:
         page = front_page.find(plain.service, may_look_around=True, trusts_path=paste is None)
@@ -84,7 +84,7 @@ def begin(url: str, source: bytes | None, by: User, team: Json | None = None) ->
     elif target is None:
         page = front_page.find(service, may_look_around=True, trusts_path=paste is None)
         target = calls.save_found(replace(found, service=page.service).document() | team, by, force=True)
-    if (earlier := latest(target, by)) and earlier.is_busy:
+    if (earlier := latest_setup(target, by)) and earlier.is_busy:
         raise Refused(f"A recording of {target.name} is being replayed.", "Wait until that ends.")
     Setup.objects.filter(target=target, requested_by=by.username).delete()
     has_health_page = cluster.services or asks_only_for_health(f"GET {target.to_engine().connection.path}")
@@ -94,30 +94,30 @@ def begin(url: str, source: bytes | None, by: User, team: Json | None = None) ->
         path=(plain.service.connection.path or "/") if has_health_page else "",
         notes=notes,
     )
-    _offer(setup, source, paste)
+    _offer_requests(setup, source, paste)
     return setup
 
 
-def repeat(setup: Setup, source: bytes | None = None) -> None:
+def repeat_setup(setup: Setup, source: bytes | None = None) -> None:
     """Replaces the journey of a finished set-up by a recording, or else searches for its data again."""
-    paste = _read(source, setup.target.to_engine()) if source else None
+    paste = _read_recording(source, setup.target.to_engine()) if source else None
     setup.state, setup.error, setup.notes = State.CHOOSING, "", []
-    _offer(setup, source, paste)
+    _offer_requests(setup, source, paste)
 
 
-def _offer(setup: Setup, source: bytes | None, paste: Paste | None) -> None:
-    """Starts at once, unless the recording has a request that changes data."""
-    setup.requests = _listed(paste) if paste else []
+def _offer_requests(setup: Setup, source: bytes | None, paste: Paste | None) -> None:
+    """Saves the recording's requests for the user to select. Starts at once if none changes data."""
+    setup.requests = _list_requests(paste) if paste else []
     setup.recording = credentials.seal(base64.b64encode(zlib.compress(source, 1)).decode()) if source else ""
     setup.save()
     if not any(request["changes_data"] for request in setup.requests):
-        start(setup, range(len(setup.requests)))
+        queue_replay(setup, range(len(setup.requests)))
 
 
 def _save_workloads(
     served: Discovered, behind: Sequence[discovery.Offer], by: User, team: Json, notes: list[str]
 ) -> Target:
-    """Adds `served` after what it calls. A dependency that is refused gets a note."""
+    """Adds the service `served`, after the services that it calls. A refused one gets a note."""
     refused: set[str] = set()
 
     def save(found: Discovered) -> Target:
@@ -141,8 +141,11 @@ def _save_workloads(
     return save(served)
 
 
-def _listed(paste: Paste) -> list[Json]:
-    """A recording is one action, so all of it is selected. A collection may have each operation of an API."""
+def _list_requests(paste: Paste) -> list[Json]:
+    """Returns the requests to choose from. All are preselected, except a Postman collection's writes.
+
+    A recording is one action, while a collection may have each operation of an API.
+    """
     return [
         {
             "line": survey.line_of(call),
@@ -153,14 +156,14 @@ def _listed(paste: Paste) -> list[Json]:
     ]
 
 
-def _others(service: EngineTarget) -> list[EngineTarget]:
+def _other_services(service: EngineTarget) -> list[EngineTarget]:
     others = services_in(service.environment, rows=complete().exclude(name=service.name))
     return [other.to_engine() for other in others.values()]
 
 
-def _read(source: bytes, service: EngineTarget) -> Paste:
+def _read_recording(source: bytes, service: EngineTarget) -> Paste:
     try:
-        paste = survey.read(source, service, _others(service))
+        paste = survey.read(source, service, _other_services(service))
     except BadInput as error:
         raise BadInput(Problem("recording", str(problem)) for problem in error.problems) from None
     if len(paste.calls) > MAX_REQUESTS:
@@ -175,8 +178,8 @@ def _read(source: bytes, service: EngineTarget) -> Paste:
     return paste
 
 
-def latest(target: Target, by: User) -> Setup | None:
-    """One whose worker is silent goes back to the choice, with the reason."""
+def latest_setup(target: Target, by: User) -> Setup | None:
+    """Returns the user's latest set-up of the service. Resets it with an error if its worker is silent."""
     own = Setup.objects.filter(target=target, requested_by=by.username)
     found: Setup | None = own.defer("recording").last()
     if found and found.is_busy and found.heard_at < timezone.now() - LOST_AFTER:
@@ -186,8 +189,8 @@ def latest(target: Target, by: User) -> Setup | None:
     return found
 
 
-def start(setup: Setup, chosen: Collection[int]) -> None:
-    """`chosen` are the numbers of the requests to send. A second click starts nothing."""
+def queue_replay(setup: Setup, chosen: Collection[int]) -> None:
+    """Has a worker send the requests with the `chosen` numbers. A second click starts nothing."""
     if setup.requests and not chosen:
         raise Refused("Select at least one request.")
     requests = [request | {"chosen": i in chosen} for i, request in enumerate(setup.requests)]
@@ -209,8 +212,8 @@ def start(setup: Setup, chosen: Collection[int]) -> None:
         row.update(state=State.CHOOSING, error=NO_WORKER)
 
 
-def perform(pk: int) -> None:
-    """With the rights that its person has now. A message that comes twice or late does nothing."""
+def perform_setup(pk: int) -> None:
+    """Replays a set-up's recording with its user's present rights. A repeated or late call does nothing."""
     now, row = timezone.now(), Setup.objects.filter(pk=pk)
     if not row.filter(state=State.WAITING, heard_at__gt=now - LOST_AFTER).update(
         state=State.PLAYING, heard_at=now
@@ -220,7 +223,7 @@ def perform(pk: int) -> None:
     try:
         by = User.objects.filter(username=setup.requested_by, is_active=True).first()
         with (
-            _beating(held),
+            _send_heartbeats(held),
             acting(setup.requested_by, "page", is_background=False),
             seeing(sight(by, Role.OWNER) if by else Sight()),
         ):
@@ -230,7 +233,7 @@ def perform(pk: int) -> None:
                 held.update(progress="Looking for the stored data")
                 result = _search_again(setup.journey, target, by)
             else:
-                result = _play(setup, target, by, held)
+                result = _replay_and_save(setup, target, by, held)
         held.update(state=State.DONE, recording="", **result)
     except BadInput as error:  # its places are those of a journey that the person has not seen
         held.update(state=State.CHOOSING, error="\n".join(problem.message for problem in error.problems))
@@ -242,7 +245,7 @@ def perform(pk: int) -> None:
 
 
 @contextmanager
-def _beating(held: QuerySet[Setup]) -> Iterator[None]:
+def _send_heartbeats(held: QuerySet[Setup]) -> Iterator[None]:
     ended = threading.Event()
 
     def beat() -> None:
@@ -267,16 +270,19 @@ def _page_of_users(service: EngineTarget, entered_path: str) -> front_page.Front
     return front_page.find(service, may_look_around=False)
 
 
-def _play(setup: Setup, target: Target, by: User, held: QuerySet[Setup]) -> dict[str, object]:
+def _replay_and_save(setup: Setup, target: Target, by: User, held: QuerySet[Setup]) -> dict[str, object]:
+    """Replays the recording, saves the journey that it gives, and returns the set-up's new fields."""
     service, paste, named = target.to_engine(), None, []
     if setup.recording:
-        paste = _chosen(setup, service)
+        paste = _read_chosen_requests(setup, service)
         # It may name secrets of the host. Stores that it neither names nor calls are not read.
-        checked = journeys.check(proposal.propose(paste, service, _others(service)).document, target, by)
+        checked = journeys.check(
+            proposal.propose(paste, service, _other_services(service)).document, target, by
+        )
         named = [other.to_engine() for other in checked.others]
     page = _page_of_users(service, setup.path)._replace(service=service)
     played, _ = survey.play(
-        page, paste, named, _learning(target, by), lambda text: held.update(progress=text)
+        page, paste, named, _discover_dependencies(target, by), lambda text: held.update(progress=text)
     )
     journey, taken = None, {row.name for row in target.journeys.all() if row != setup.journey}
     if played.journey and (paste or not taken):
@@ -292,6 +298,7 @@ def _play(setup: Setup, target: Target, by: User, held: QuerySet[Setup]) -> dict
 
 
 def _search_again(journey: Journey, target: Target, by: User) -> dict[str, object]:
+    """Searches anew for the data that the journey stores, and returns the set-up's new fields."""
     checked = journeys.check(journeys.documents([journey])[0], target, by)
     proof = journeys.prove(checked, target, is_proposed=True, by=by)
     journeys.save(proof.document, target, by, journey)
@@ -302,19 +309,19 @@ def _search_again(journey: Journey, target: Target, by: User) -> dict[str, objec
     }
 
 
-def _chosen(setup: Setup, service: EngineTarget) -> Paste:
-    paste = _read(zlib.decompress(base64.b64decode(credentials.reveal(setup.recording))), service)
+def _read_chosen_requests(setup: Setup, service: EngineTarget) -> Paste:
+    paste = _read_recording(zlib.decompress(base64.b64decode(credentials.reveal(setup.recording))), service)
     if list(map(survey.line_of, paste.calls)) != [request["line"] for request in setup.requests]:
         raise Refused("The services have changed in the meantime.", "Enter the address again to start over.")
     return replace(paste, calls=list(compress(paste.calls, (one["chosen"] for one in setup.requests))))
 
 
 @contextmanager
-def _learning(target: Target, by: User) -> Iterator[survey.Behind]:
-    """Adds what is called on this host. The other calls stay offers."""
+def _discover_dependencies(target: Target, by: User) -> Iterator[survey.Behind]:
+    """Watches the service's calls during the block, and adds the called services on this host."""
     behind = survey.Behind()
     with closing(connection):  # the replay ends this block in a thread, which has a connection of its own
-        with calls.watching(target):
+        with calls.record_calls(target):
             yield behind
         behind.notes += calls.add_all(target, by, only=lambda call: call.is_on_this_host)
         behind.services += [each.to_engine() for each in with_workers(target)]

@@ -21,7 +21,7 @@ from apps.schedules import history
 from apps.schedules.models import Schedule, Slot, with_has_tests
 from apps.targets.documents import deleted
 from apps.targets.models import Environment, Target
-from engine.formats.text import join, shown
+from engine.formats.text import display_word, join
 
 RECENT = timedelta(days=1)
 MAX_PER_KIND = 10
@@ -72,7 +72,7 @@ def _failed_rollbacks() -> list[Item]:
     rows = Injection.objects.filter(state__in=("stuck", "unverified")).prefetch_related("run__target")
     return [
         {
-            "text": f"{shown(row.state)}: {row.line}. {row.text}".strip(),
+            "text": f"{display_word(row.state)}: {row.line}. {row.text}".strip(),
             "note": f"{row.place.service} · Check the system, then roll back or resolve",
             "url": reverse("runs:hurt"),
             "tone": "bad",

@@ -92,7 +92,7 @@ def _database() -> Part:
 
 def _disk() -> Part:
     remedy = "Delete old runs, or set a limit under Data retention."
-    if full := reserves.state_full(settings.CHAOSBOARD_STATE):
+    if full := reserves.why_state_disk_full(settings.CHAOSBOARD_STATE):
         return Part("Disk", BAD, full.rstrip("."), remedy)
     free = shutil.disk_usage(settings.CHAOSBOARD_STATE).free
     low = free < LOW_DISK * reserves.MIN_STATE

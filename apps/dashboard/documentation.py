@@ -26,7 +26,7 @@ class Title(NamedTuple):
 @login_not_required
 @require_safe
 def page(request: HttpRequest, name: str = FIRST) -> HttpResponse:
-    if instead := _manual.page_instead(request, (BUILT / f"{FIRST}.fjson").exists):
+    if instead := _manual.notice_unless_built(request, (BUILT / f"{FIRST}.fjson").exists):
         return instead
     content = _read(BUILT / f"{name}.fjson")
     # Markdown has no table without headers, and an empty header confuses screen readers.

@@ -57,7 +57,7 @@ def _plan(planned: Planned) -> tuple[float, list[dict[str, float]]] | None:
     run = planned.run
     try:
         with everything():  # the result has only times, and is kept for all readers
-            definition = outgoing.bound(run.version.to_engine(), run.target)
+            definition = outgoing.bind_services(run.version.to_engine(), run.target)
         steps = plan(definition, EngineTarget.from_dict(run.target_document), str(run.pk)).to_dict()
     except EngineError:  # a plug-in that it needs is gone
         return None

@@ -27,7 +27,7 @@ class Section(NamedTuple):
 
     @property
     def address(self) -> str:
-        """The anchor is the ID that docutils makes of the heading."""
+        """Returns the section's URL. Its anchor is the ID that docutils makes of the heading."""
         path = reverse("docs") if self.page == "index" else reverse("docs_page", args=[self.page])
         anchor = re.sub(r"^[-\d]+|-$", "", re.sub(r"[^a-z\d]+", "-", self.heading.lower()))
         return f"{path}#{anchor}" if anchor else path

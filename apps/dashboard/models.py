@@ -111,11 +111,11 @@ class OverviewShare(Link):
 
     @property
     def sight(self) -> Sight:
-        """Sharing needs the role Owner, as for a report."""
+        """Returns what the link shows: the services for which its maker has the role Owner."""
         owned = sight(self.user, Role.OWNER).reached
         return Sight(owned, owned, frozenset())
 
     @property
     def is_suspended(self) -> bool:
-        """The link also rests while its maker owns nothing, and opens again with the role."""
+        """Returns whether the link's maker is deactivated or owns nothing. That can change again."""
         return not self.user.is_active or self.sight.seen == frozenset()

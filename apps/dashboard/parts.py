@@ -25,7 +25,7 @@ from apps.runs.services import active_faults as stored_faults
 from apps.runs.services import halted
 from apps.targets.models import Target
 from apps.targets.node_checks import health
-from engine.formats.text import count, shown
+from engine.formats.text import count, display_word
 from engine.host import reserves
 
 MAX_KEPT = 200  # parts, of all searches and pages
@@ -64,7 +64,7 @@ class Kept:
 def status() -> dict[str, Any]:
     """What every page shows at its top: the halt, problems of the board itself, and the active faults."""
     problems = [part for part in board_state.latest.get().problems if part.state == board_state.BAD]
-    disk_full = reserves.state_full(settings.CHAOSBOARD_STATE)
+    disk_full = reserves.why_state_disk_full(settings.CHAOSBOARD_STATE)
     faults = stored_faults()
     distinct = {(fault["run_id"], fault["line"], fault["state"]): fault for fault in faults}
     ranked = sorted(distinct.values(), key=lambda fault: _URGENCY.get(fault["state"], 2))
@@ -91,7 +91,7 @@ def _status_once(_: QueryDict) -> dict[str, Any]:
 def _indicator(faults: list[ActiveRow]) -> dict[str, str]:
     """A fault on several nodes counts once."""
     if any(fault["state"] == "stuck" for fault in faults):
-        return {"pill": "bad", "text": shown("stuck")}
+        return {"pill": "bad", "text": display_word("stuck")}
     number = len({(fault["run_id"], fault["line"]) for fault in faults})
     return {"pill": "hurt", "text": count(number, "active fault")} if number else NO_FAULTS
 
@@ -111,12 +111,15 @@ PARTS: dict[str, tuple[str, Callable[[QueryDict], dict[str, Any]]]] = {
     "indicator": ("parts/fault_indicator.html", _status_once),
     "board": ("dashboard/_board.html", board_state.context),
     "demo": ("dashboard/demo/banner.html", demo_banner),
-    "incidents": ("dashboard/overview/incidents.html", overview.of_page),
-    "figures": ("dashboard/overview/figures.html", overview.of_page),
-    "changed": ("dashboard/overview/changes.html", overview.of_page),
-    "services": ("dashboard/overview/applications.html", overview.of_page),
-    "findings": ("dashboard/overview/fix_first.html", overview.of_page),
-    "activity": ("dashboard/_activity.html", lambda asked: home.running() | overview.of_page(asked)),
+    "incidents": ("dashboard/overview/incidents.html", overview.live_parts_context),
+    "figures": ("dashboard/overview/figures.html", overview.live_parts_context),
+    "changed": ("dashboard/overview/changes.html", overview.live_parts_context),
+    "services": ("dashboard/overview/applications.html", overview.live_parts_context),
+    "findings": ("dashboard/overview/fix_first.html", overview.live_parts_context),
+    "activity": (
+        "dashboard/_activity.html",
+        lambda asked: home.running() | overview.live_parts_context(asked),
+    ),
     "map": ("dashboard/_map.html", service_map.context),
     "health": ("targets/service_page/_health.html", _service),
     "uptime": ("monitors/_uptime_figures.html", _monitoring),

@@ -14,7 +14,7 @@ from django.urls import reverse
 from apps import paging
 from apps.accounts.visibility import editable
 from apps.assessments.page_parts.pages_matrix import strength
-from apps.assessments.services import arrows
+from apps.assessments.services import measured_dependencies
 from apps.runs.access import fault_places
 from apps.runs.injections import in_sight
 from apps.runs.models import Event, Injection, Run
@@ -45,7 +45,7 @@ def context(asked: QueryDict) -> dict[str, object]:
     targets = list(listing.rows)
     keys = [target.pk for target in targets]
     hurt, cuts, answered = _hurt(keys), _cuts(keys), _answered(keys)
-    edited, measured = editable(Target, keys), arrows(in_applications_of(keys, needed_by()))
+    edited, measured = editable(Target, keys), measured_dependencies(in_applications_of(keys, needed_by()))
     levels = _levels({t.pk: [needed.pk for needed in t.depends_on.all()] for t in targets})
     services = [
         {

@@ -18,16 +18,16 @@ from engine.runtime import extras
 from engine.target import urls
 from engine.target.connection import Connection
 
-__all__ = ["add_cluster", "example_url", "is_store", "save_login", "without_login"]
+__all__ = ["add_cluster", "example_url", "is_store", "save_login", "stores_without_login"]
 
 
 def is_store(address: str) -> bool:
-    """Whether it is not the address of a web application. Sends nothing. Raises BadInput."""
+    """Returns whether the address is not that of a web application. Sends nothing. Raises BadInput."""
     return survey.is_store(address) or urls.kind_of(survey.whole_url(address)) != "http"
 
 
 def add_cluster(address: str, by: By, team: Json | None = None) -> tuple[Target, list[str]]:
-    """Adds all its nodes, and what elects its leader. Returns the service with the data, and what is incomplete.
+    """Adds the cluster at the address, and what elects its leader. Returns its service and some notes.
 
     `team` has the key of that name for the document of that service. The others join its team.
     """
@@ -51,14 +51,14 @@ def add_cluster(address: str, by: By, team: Json | None = None) -> tuple[Target,
         raise Refused(
             "This address belongs to a service that you are not allowed to change.", "Ask one of its owners."
         )
-    rows = {own.name: _saved(own, by, team or {})}
+    rows = {own.name: _find_or_save_service(own, by, team or {})}
     access.remember_election(rows[own.name], main.election)
     if own.registered:
         notes += _update_selector(own.registered, main.document(), by)
         notes += _update_clients(own.registered, main.service.connection, urls.has_login(address), by)
     for offer in (one for one in offered if one is not own):
         try:
-            rows[offer.name] = _saved(offer, by, team_choice.of_service(rows[own.name]))
+            rows[offer.name] = _find_or_save_service(offer, by, team_choice.of_service(rows[own.name]))
         except EngineError as error:
             notes.append(f"{offer.name} is not added: {error}")
     for offer in (one for one in offered if one.name in rows):
@@ -68,7 +68,7 @@ def add_cluster(address: str, by: By, team: Json | None = None) -> tuple[Target,
     return rows[own.name], [*notes, *(one.advice for one in found.services if one.advice)]
 
 
-def _saved(offer: discovery.Offer, by: By, team: Json) -> Target:
+def _find_or_save_service(offer: discovery.Offer, by: By, team: Json) -> Target:
     if offer.registered:
         return offer.registered
     document = offer.discovered.document() | team | {"depends_on": []}
@@ -118,31 +118,34 @@ def _save_connection(store: Target, connection: Json, by: By) -> None:
     change_target(store, {**store.to_engine().to_dict(), "connection": connection}, by)
 
 
-def without_login(services: Sequence[Target]) -> list[Target]:
-    """The stores whose data could be checked with a login. Those that keep it on disk come first."""
-    locked = [row for row in services if row.connection.get("port_only") and kinds.of(row.kind).stores]
+def stores_without_login(services: Sequence[Target]) -> list[Target]:
+    """Returns the stores whose data could be checked with a login, those with data on disk first."""
+    locked = [row for row in services if row.connection.get("port_only") and kinds.facts_of(row.kind).stores]
     fronts = {row.entry for row in services if row.entry}  # their stores get the login
     locked = [
         row for row in locked if row.entry or fronts.isdisjoint(node.address for node in row.nodes.all())
     ]
-    return sorted(locked, key=lambda row: kinds.of(row.kind).in_memory)
+    return sorted(locked, key=lambda row: kinds.facts_of(row.kind).in_memory)
 
 
 def example_url(kind: str, address: str) -> str:
-    facts = kinds.of(kind)
+    facts = kinds.facts_of(kind)
     user, database = "USER" if facts.has_users else "", "/DATABASE" if facts.has_databases else ""
     return f"{next(iter(facts.schemes), 'http')}://{user}:PASSWORD@{address}{database}"
 
 
 def save_login(store: Target, url: str, by: By) -> None:
-    """Ignores the URL's host, which an application may know by another name. Raises BadInput if the login fails."""
+    """Saves the URL's login for the store. Raises BadInput if the login fails.
+
+    Ignores the URL's host, which an application may know by another name.
+    """
     service = store.to_engine()
     wanted = f"Enter a URL such as {example_url(store.kind, service.nodes[0].address)}."
     try:
         read = urls.read(url)
     except ValueError as error:
         raise BadInput([Problem("", str(error) if urls.kind_of(url) else wanted)]) from None
-    if kinds.of(read.kind).stores != kinds.of(store.kind).stores:
+    if kinds.facts_of(read.kind).stores != kinds.facts_of(store.kind).stores:
         raise BadInput([Problem("", f"This URL is for another type of service. {wanted}")])
     login = {name: value for name, value in read.connection.items() if name != "sentinel"}
     _save_connection(store, store.connection | login | {"port_only": False}, by)

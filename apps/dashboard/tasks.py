@@ -9,22 +9,22 @@ from apps.targets.models import Target
 def set_up(pk: int) -> None:
     from apps.dashboard import _setups  # not above: an idle worker needs none of its modules
 
-    _setups.perform(pk)
+    _setups.perform_setup(pk)
 
 
 @shared_task(name="dashboard.sweep")  # type: ignore[untyped-decorator]  # Celery has no types
 def sweep() -> None:
-    """Also deletes the recordings that never became a journey."""
+    """Deletes old set-ups, with any recordings that never became a journey."""
     Setup.objects.filter(heard_at__lt=timezone.now() - KEPT).delete()
 
 
 @shared_task(name="dashboard.snapshot")  # type: ignore[untyped-decorator]  # Celery has no types
 def snapshot() -> None:
-    """Also keeps the scores for past periods, and gives the lists of an earlier release their first version."""
+    """Stores the Overview's snapshots, the scores for past periods, and new versions of lists."""
     from apps.assessments.lists import history
     from apps.dashboard.overview import past_scores, snapshots
 
     history.store_changes()
     if Target.objects.count() >= Snapshot.MIN_SERVICES:
-        snapshots.take()
+        snapshots.take_snapshots()
     past_scores.store_changes()

@@ -21,7 +21,7 @@ from engine.errors import BadInput, Refused
 @require_safe
 def home(request: HttpRequest) -> HttpResponse:
     try:
-        chosen = overview.of_query(request.GET)
+        chosen = overview.overview_from_query(request.GET)
     except BadInput as error:
         chosen = overview.Overview()
         messages.error(request, f"Period not changed: {error.problems[0].message}")

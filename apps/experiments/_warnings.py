@@ -14,10 +14,10 @@ REMEDY = "limit the impact on users under Expectations"
 def warnings(experiment: Experiment) -> list[str]:
     if not experiment.faults:
         return []
-    return [*_long_fault(experiment), *_lax_limits(experiment)]
+    return [*_warn_of_long_fault(experiment), *_warn_of_lax_limits(experiment)]
 
 
-def _long_fault(experiment: Experiment) -> Iterator[str]:
+def _warn_of_long_fault(experiment: Experiment) -> Iterator[str]:
     step = max(experiment.faults, key=lambda step: step.duration)
     if step.duration >= LONG_FAULT:
         title, duration = catalogue.title("faults", step.kind), short_time(step.duration)
@@ -27,7 +27,7 @@ def _long_fault(experiment: Experiment) -> Iterator[str]:
         )
 
 
-def _lax_limits(experiment: Experiment) -> Iterator[str]:
+def _warn_of_lax_limits(experiment: Experiment) -> Iterator[str]:
     own = (part.expect for part in experiment.watch or ())
     expects = [expect for expect in (experiment.expect, *own) if expect]
     if any(map(_limits_outage, expects)) or any(journey.expect for journey in experiment.journeys):

@@ -45,8 +45,8 @@ def add_to_list(request: HttpRequest, pk: int) -> HttpResponse:
     page, has_schedule = reverse("applications:detail", args=[application.pk]), is_scheduled(application)
     try:
         if has_schedule:
-            definition = outgoing.bound(version.to_engine(), version.experiment.target)
-            if question := risk.confirmation(request, definition, experiment.target, page, "Add"):
+            definition = outgoing.bind_services(version.to_engine(), version.experiment.target)
+            if question := risk.confirm_experiment(request, definition, experiment.target, page, "Add"):
                 return question
         for add in ADD_TO_LIST:
             add(application, experiment, request.user)

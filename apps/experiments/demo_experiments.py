@@ -26,4 +26,4 @@ def _other_services(experiment: Experiment) -> list[str]:
         definition = version.to_engine()
     except BadInput:  # starting a run reports what is wrong with the document
         return []
-    return [*definition.watched, *definition.journey_services, *destinations.services(definition)]
+    return [*definition.watched, *definition.journey_services, *destinations.called_services(definition)]

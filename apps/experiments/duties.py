@@ -6,7 +6,7 @@ from contextlib import suppress
 from django.core.cache import cache
 
 from apps.targets import calls
-from apps.targets.services import named
+from apps.targets.services import service_named
 from engine import kinds
 from engine.errors import EngineError
 from engine.inspection import duties
@@ -19,7 +19,9 @@ MAX_OFFERED = 30  # of each duty; YAML can name the others
 
 def duties_offered(service: Target) -> dict[str, str]:
     """Returns the label of each word. It asks the nodes, if this host can reach them."""
-    if not kinds.of(service.kind).duties or not (row := named(service.name, service.environment)):
+    if not kinds.facts_of(service.kind).duties or not (
+        row := service_named(service.name, service.environment)
+    ):
         return {}
     key = f"duties:{row.pk}:{row.updated_at.timestamp()}"
     if (holders := cache.get(key)) is None:

@@ -8,7 +8,7 @@ from engine.formats.json_object import Json
 
 
 def without_waits(document: Mapping[str, Any]) -> Json:
-    """Returns what stays the same in an experiment on a failover when someone changes the store's timeouts."""
+    """Returns a failover experiment without the waits that follow the store's timeouts."""
     faults = document.get("faults", [])
     if len(faults) != 1 or not faults[0].get("until") or not Until.read(faults[0]["until"]).new_leader:
         return dict(document)

@@ -56,7 +56,7 @@ def to_chaos_toolkit(experiment: Experiment) -> Json:
     if version is None:
         raise BadInput([Problem("", "The experiment has no version.")])
     definition, target = version.to_engine(), experiment.target
-    own, watched, others = surroundings.of_run(definition, target.to_engine(), target)
+    own, watched, others = surroundings.services_for_run(definition, target.to_engine(), target)
     return export(definition, own, [*watched, *others], settings.CHAOSBOARD_STATE)
 
 

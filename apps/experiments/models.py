@@ -97,7 +97,7 @@ class Experiment(models.Model):
         return self.versions.aggregate(newest=models.Max("number"))["newest"]
 
 
-@per_reader(document=veiled_documents.document)
+@per_reader(document=veiled_documents.redact_document)
 class SavedTemplate(models.Model):
     """An experiment that is offered for all services of its kind, beside the templates of `engine.experiment`."""
 
@@ -126,7 +126,7 @@ class SavedTemplate(models.Model):
         return self.name
 
 
-@per_reader(document=veiled_documents.document, text=veiled_documents.text)
+@per_reader(document=veiled_documents.redact_document, text=veiled_documents.redact_text)
 class ExperimentVersion(models.Model):
     experiment = models.ForeignKey(Experiment, models.CASCADE, related_name="versions")
     number = models.PositiveIntegerField()
@@ -173,7 +173,11 @@ class ExperimentVersion(models.Model):
     def present_document(self) -> Json:
         """The document with the present names, as the reader may see it. Use it to edit, clone or run this version."""
         followed = self.followed()
-        return veiled_documents.document(followed, followed.document) if is_limited() else followed.document
+        return (
+            veiled_documents.redact_document(followed, followed.document)
+            if is_limited()
+            else followed.document
+        )
 
     @property
     def service(self) -> Target | None:

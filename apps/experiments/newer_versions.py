@@ -11,7 +11,7 @@ from engine.formats.text import document_changes
 
 @dataclass(frozen=True)
 class Newer:
-    """`version` is the newest one. `earlier` is the one with the number `since`, if that exists."""
+    """A `version` that was saved after the one numbered `since`. `earlier` is that one, if it exists."""
 
     version: ExperimentVersion
     since: int
@@ -40,8 +40,8 @@ class StaleSave(Refused):
         self.newer = newer
 
 
-def find(experiment: Experiment, since: int | None) -> Newer | None:
-    """Returns None if version `since` is still the newest, or if the request names no version."""
+def find_newer(experiment: Experiment, since: int | None) -> Newer | None:
+    """Returns the newest version if it is not `since`, or None if it is or `since` is None."""
     if since is None or (current := experiment.current) is None or current.number == since:
         return None
     return Newer(current, since, experiment.versions.filter(number=since).first())

@@ -102,7 +102,9 @@ def _limits(document: ExperimentDocument) -> set[tuple[str, str]]:
 
 def _covers(made: ExperimentDocument, wanted: ExperimentDocument) -> bool:
     """Whether an earlier experiment has each expectation of a new one, and disturbs the calls to each service."""
-    made_calls, wanted_calls = (set(destinations.services(Definition.from_dict(d))) for d in (made, wanted))
+    made_calls, wanted_calls = (
+        set(destinations.called_services(Definition.from_dict(d))) for d in (made, wanted)
+    )
     return _limits(made) >= _limits(wanted) and made_calls >= wanted_calls
 
 

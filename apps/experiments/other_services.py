@@ -11,7 +11,7 @@ from apps.targets import hidden
 from apps.targets.documents import lost_places, veiled_documents
 from apps.targets.models import Target
 from apps.targets.names import keys_in
-from apps.targets.services import named
+from apps.targets.services import service_named
 from engine.errors import BadInput, Problem, Refused
 from engine.experiment import Experiment as Definition
 from engine.experiment import losses
@@ -31,15 +31,15 @@ def with_lost_services(definition: Definition, target: Target) -> Definition:
 
 
 def problems(definition: Definition, target: Target) -> list[Problem]:
-    """Returns one for each fault on a service that the present request may not use."""
-    reasons = {name: _why_not(name, target) for name in definition.fault_services}
+    """Returns a problem for each fault on a service that the present request may not use."""
+    reasons = {name: _why_not_allowed(name, target) for name in definition.fault_services}
     steps = enumerate(definition.faults)
     found = [Problem(f"faults.{i}.service", why) for i, step in steps if (why := reasons.get(step.service))]
-    return losses.at_entries(found, definition.faults, definition.target)
+    return losses.move_problems_to_entries(found, definition.faults, definition.target)
 
 
-def _why_not(name: str, target: Target) -> str:
-    if service := named(name, target.environment.name):
+def _why_not_allowed(name: str, target: Target) -> str:
+    if service := service_named(name, target.environment.name):
         if service.environment_id == target.environment_id:
             return ""
         return f"{name} is in environment {service.environment}. Select a service in {target.environment}."
@@ -49,7 +49,7 @@ def _why_not(name: str, target: Target) -> str:
     return f"Unknown service {name!r}. Add it first, or correct the name."
 
 
-def checked(version: ExperimentVersion, target: Target) -> list[Target]:
+def check_other_services(version: ExperimentVersion, target: Target) -> list[Target]:
     """Returns the other services that get a fault.
 
     Raises Refused if the present request lacks its role for one, or the version names something that is gone.
@@ -62,22 +62,22 @@ def checked(version: ExperimentVersion, target: Target) -> list[Target]:
         services = [row.target for row in rows]
     for service in services:
         if not Target.objects.filter(pk=service.pk).exists():
-            raise Refused(f"Your role doesn't allow faults on {_shown(service, target)}.", ASK)
+            raise Refused(f"Your role doesn't allow faults on {_visible_name(service, target)}.", ASK)
         if service.environment_id != target.environment_id:
-            why = f"{_shown(service, target)} is no longer in the environment of {target.name}."
+            why = f"{_visible_name(service, target)} is no longer in the environment of {target.name}."
             raise Refused(why, "Move it back, or remove its faults.")
     return services
 
 
 def _check_names_still_match(keys: Mapping[str, int | None], target: Target) -> list[str]:
-    """An earlier version may refer to a service whose name now means another one in the target's environment."""
+    """Returns an error if a name in an earlier version now means another service, or else []."""
     others = {name: key for name, key in keys.items() if key and key != target.pk}
     meant = keys_in(target.environment.name, others)
     is_shadowed = any(meant.get(name) != key for name, key in others.items())
     return [f"One of its names now means another service in {target.environment}."] if is_shadowed else []
 
 
-def _shown(service: Target, target: Target) -> str:
-    """Without a reader, a refusal is stored for the whole team of the target."""
+def _visible_name(service: Target, target: Target) -> str:
+    """Returns the service's name, or a neutral one. Without a reader, the target's team decides which."""
     is_seen = service.pk in hidden.known().seen if is_limited() else service.team_id == target.team_id
     return service.name if is_seen else hidden.neutral(service.pk)

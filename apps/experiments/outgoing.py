@@ -4,7 +4,7 @@ from contextlib import suppress
 
 from apps.experiments import other_services
 from apps.targets.models import Target
-from apps.targets.services import named
+from apps.targets.services import service_named
 from engine.drivers.outgoing import way_of
 from engine.errors import BadInput, Problem
 from engine.experiment import Experiment as Definition
@@ -14,22 +14,24 @@ from engine.formats.text import join
 MAX_ASKED = 10  # nodes whose way the page of a service looks up
 
 
-def bound(definition: Definition, target: Target) -> Definition:
-    """With the services that its faults name in `to` and `service`, as far as the reader sees them."""
+def bind_services(definition: Definition, target: Target) -> Definition:
+    """Returns the experiment with the visible services that its faults name in `to` and `service`."""
     with suppress(BadInput):  # its plan says that no node is there
         definition = other_services.with_lost_services(definition, target)
-    names = [*destinations.services(definition), *definition.fault_services]
-    rows = (named(name, target.environment.name) for name in names)
-    return destinations.bound(definition, [row.to_engine() for row in rows if row])
+    names = [*destinations.called_services(definition), *definition.fault_services]
+    rows = (service_named(name, target.environment.name) for name in names)
+    return destinations.bind_services(definition, [row.to_engine() for row in rows if row])
 
 
 def problems_of_journeys(definition: Definition, target: Target) -> list[Problem]:
-    unknown = (name for name in definition.journey_services if named(name, target.environment.name) is None)
+    unknown = (
+        name for name in definition.journey_services if service_named(name, target.environment.name) is None
+    )
     return [Problem("journeys", f"Unknown service {name!r}. Add it first.") for name in unknown]
 
 
 def ways(target: Target) -> dict[str, object]:
-    """For the page of a service: its nodes by their way, and the dependencies that are links."""
+    """Returns the service's nodes by how faults reach their outgoing calls, and its linked dependencies."""
     by_way: dict[str, list[str]] = {}
     for node in target.to_engine().nodes[:MAX_ASKED]:
         by_way.setdefault(way_of(node), []).append(node.name)

@@ -25,7 +25,7 @@ CONFIRMED = "confirmed"  # the field that the confirmation adds to the form
 
 @dataclass(frozen=True)
 class Risk:
-    """The experiment with this name ends nodes of `store`."""
+    """The risk to data when the named experiment kills or stops nodes of `store`."""
 
     experiment: str
     store: Target
@@ -34,11 +34,11 @@ class Risk:
 
     @property
     def needs_confirmation(self) -> bool:
-        return self.ends_all or (self.may_end_leader and kinds.of(self.store.kind).in_memory)
+        return self.ends_all or (self.may_end_leader and kinds.facts_of(self.store.kind).in_memory)
 
     @property
     def nodes(self) -> str:
-        """Names what a confirmation is about."""
+        """Returns the affected nodes in words, such as "the leader of db"."""
         name, names = self.store.name, [node.name for node in self.store.nodes]
         if not self.ends_all:
             return f"the leader of {name}" if self.may_end_leader else f"a follower of {name}"
@@ -46,7 +46,7 @@ class Risk:
 
     def __str__(self) -> str:
         name = self.store.name
-        if not kinds.of(self.store.kind).in_memory:
+        if not kinds.facts_of(self.store.kind).in_memory:
             return f"{name} can lose its latest writes, unless they are already on disk or on another node."
         if self.ends_all:
             return f"{name} loses all data that it has not saved to disk."
@@ -63,22 +63,22 @@ def is_store(service: Target) -> bool:
 
 
 def risks(experiment: Experiment, target: TargetRow, described: Target | None = None) -> list[Risk]:
-    """Returns one for each store of which a fault ends a node. The experiment must be bound to its services.
+    """Returns a risk for each store whose nodes a fault ends. The experiment must be bound to its services.
 
     `described` is `target.to_engine()`, from a caller that has read it already.
     """
-    ending, found = list(_ending_steps(experiment, described or target.to_engine())), []
+    ending, found = list(_steps_ending_store_nodes(experiment, described or target.to_engine())), []
     for name, store in {store.name: store for store, _ in ending}.items():
         steps = [step for hit, step in ending if hit.name == name]
         followers = {word for step in steps for word in step.fault.nodes if spares_leader(word)}
         if name == target.name and target.leader:
             followers |= {node.name for node in store.nodes} - {target.leader}
         may_end_leader = any(not followers.issuperset(step.fault.nodes) for step in steps)
-        found.append(Risk(experiment.name, store, _ends_all(store, steps), may_end_leader))
+        found.append(Risk(experiment.name, store, _ends_all_nodes(store, steps), may_end_leader))
     return found
 
 
-def _ending_steps(experiment: Experiment, target: Target) -> Iterator[tuple[Target, Step]]:
+def _steps_ending_store_nodes(experiment: Experiment, target: Target) -> Iterator[tuple[Target, Step]]:
     for step in experiment.faults:
         with suppress(EngineError):  # the run refuses this fault, and says why
             service, needs = step.service_in(target), step.fault.required()
@@ -89,34 +89,42 @@ def _ending_steps(experiment: Experiment, target: Target) -> Iterator[tuple[Targ
                 yield service, step
 
 
-def _ends_all(store: Target, steps: Sequence[Step]) -> bool:
+def _ends_all_nodes(store: Target, steps: Sequence[Step]) -> bool:
     def down_at(time: float) -> int:
         return sum(step.fault.max_nodes(store) for step in steps if step.at <= time < step.at + step.duration)
 
     return any(down_at(step.at) >= len(store.nodes) for step in steps)
 
 
-def confirmation_of_saved(request: HttpRequest, saved: models.Experiment, back: str) -> HttpResponse | None:
+def confirm_saved_experiment(
+    request: HttpRequest, saved: models.Experiment, back: str
+) -> HttpResponse | None:
     if saved.archived or saved.current is None:  # the start is refused
         return None
-    return confirmation(
-        request, outgoing.bound(following.follow_names(saved).to_engine(), saved.target), saved.target, back
+    return confirm_experiment(
+        request,
+        outgoing.bind_services(following.follow_names(saved).to_engine(), saved.target),
+        saved.target,
+        back,
     )
 
 
-def confirmation(
+def confirm_experiment(
     request: HttpRequest, experiment: Experiment, target: TargetRow, back: str, verb: str = "Start"
 ) -> HttpResponse | None:
-    return ask(request, risks_to_confirm(experiment, target), back, verb)
+    """Returns a page that asks to confirm the experiment's risks to data, or None if none is needed."""
+    return ask_to_confirm(request, risks_to_confirm(experiment, target), back, verb)
 
 
 def risks_to_confirm(experiment: Experiment, target: TargetRow, *, may_lose_data: bool = False) -> list[Risk]:
-    """An assessment knows from the store's settings that its step `may_lose_data`."""
+    """Returns the risks that need confirming, or all if an assessment knows that its step `may_lose_data`."""
     return [risk for risk in risks(experiment, target) if risk.needs_confirmation or may_lose_data]
 
 
-def ask(request: HttpRequest, total: Sequence[Risk], back: str, verb: str = "Start") -> HttpResponse | None:
-    """Returns a page that sends the same form again, or None where there is nothing left to confirm."""
+def ask_to_confirm(
+    request: HttpRequest, total: Sequence[Risk], back: str, verb: str = "Start"
+) -> HttpResponse | None:
+    """Returns a page that lists the risks and sends the same form again, or None once they are confirmed."""
     if not total or CONFIRMED in request.POST:
         return None
     fields = [(name, value) for name, value in request.POST.items() if name != "csrfmiddlewaretoken"]

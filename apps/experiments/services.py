@@ -22,7 +22,7 @@ from apps.targets.dependencies import find_beside
 from apps.targets.documents import veiled_documents
 from apps.targets.models import Environment, Target, qualified_names
 from apps.targets.names import find_row, refuse_namesakes
-from apps.targets.services import named, register, watched_by
+from apps.targets.services import register, service_named, watched_by
 from engine import credentials
 from engine._upgrade import CommandSealer
 from engine.errors import BadInput, Problem, Refused
@@ -30,7 +30,7 @@ from engine.experiment import Experiment as Definition
 from engine.experiment import destinations, load, objectives, sizes
 from engine.experiment.documents import ExperimentDocument
 from engine.experiment.plan import Plan, notes, plan, problems_of
-from engine.experiment.privileges import of_experiment
+from engine.experiment.privileges import privileges_needed
 from engine.experiment.reader import Reader
 from engine.formats import document as documents
 from engine.formats import units
@@ -69,7 +69,7 @@ def check(
     if not definition.name.isprintable():
         problems.append(Problem("name", "contains an invalid character. Write it on one line."))
     if by is not None:
-        problems += _at_their_places(rights.problems(of_experiment(definition), by), document)
+        problems += _at_their_places(rights.problems(privileges_needed(definition), by), document)
     try:
         target, why = find_beside(definition.target, environment), ""
     except BadInput as error:
@@ -94,7 +94,7 @@ def _problems_on(target: Target, written: Definition, document: object, by: By |
         return _at_their_places(error.problems, document)
     if unusable := other_services.problems(definition, target):
         return _at_their_places(unusable, document)
-    impossible = problems_of(outgoing.bound(definition, target), target.to_engine())
+    impossible = problems_of(outgoing.bind_services(definition, target), target.to_engine())
     refused = guard_rails.problems(definition, target.environment)
     return [
         *(_problems_of_destinations(definition, target, by) if by is not None else ()),
@@ -142,7 +142,9 @@ def planned(definition: Definition, target: Target) -> Plan:
     ):
         raise BadInput(refused)
     return plan(
-        outgoing.bound(watching(definition, target), target), target.to_engine(), leader=target.leader or None
+        outgoing.bind_services(watching(definition, target), target),
+        target.to_engine(),
+        leader=target.leader or None,
     )
 
 
@@ -150,14 +152,14 @@ def plan_notes(definition: Definition, target: Target) -> list[str]:
     """Names what the faults would take. Services that only a worker on another host can see are left out."""
     rows = [
         target,
-        *filter(None, (named(name, target.environment.name) for name in definition.fault_services)),
+        *filter(None, (service_named(name, target.environment.name) for name in definition.fault_services)),
     ]
     first, *others = map(calls.watchable_service, rows)
     visible = {"": first} | {service.name: service for service in (first, *others)}
     steps = tuple(
         step for step in definition.faults if step.service in visible and visible[step.service].nodes
     )
-    of_faults = notes(destinations.bound(replace(definition, faults=steps), others), first)
+    of_faults = notes(destinations.bind_services(replace(definition, faults=steps), others), first)
     return [*of_faults, IN_TURN] if definition.recovery.after_each and definition.faults else of_faults
 
 
@@ -266,14 +268,14 @@ def save_experiment(
                 [Problem("target", f"Unknown service {target.name!r} in {environment}. Add it first.")]
             )
     except BadInput as error:
-        if instance and (newer := newer_versions.find(instance, version)):  # as after a rename
+        if instance and (newer := newer_versions.find_newer(instance, version)):  # as after a rename
             raise newer_versions.StaleSave(newer) from error
         raise
     try:
         with transaction.atomic():
             if instance:
                 instance = Experiment.objects.select_for_update().get(pk=instance.pk)
-                if (newer := newer_versions.find(instance, version)) and newer.version.text != text:
+                if (newer := newer_versions.find_newer(instance, version)) and newer.version.text != text:
                     raise newer_versions.StaleSave(newer)
             experiment = instance or Experiment(created_by=str(by))
             has_changed = _store(definition, target, text, by, experiment)

@@ -11,7 +11,7 @@ from engine.target import Target as EngineTarget
 
 
 class Surroundings:
-    """Read once for all templates. Only the services that may get a fault are read with their nodes."""
+    """A service and those around it, read once for all templates. Only possible targets have their nodes."""
 
     def __init__(self, target: Target) -> None:
         callers = needed_by(beside=target)

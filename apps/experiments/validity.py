@@ -14,7 +14,7 @@ from apps.targets import hidden, uses
 from apps.targets.dependencies import dependencies
 from apps.targets.documents import lost_places
 from apps.targets.models import Environment, Target
-from apps.targets.services import Change, remembered
+from apps.targets.services import Change, cache_lookups
 from engine.errors import BadInput, EngineError
 
 # How long a check counts, since selectors, plug-ins and drivers change without a user.
@@ -25,13 +25,13 @@ MAX_PER_TICK = 50
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def follow_change(change: Change) -> None:
-    """Gives new names to what names the changed or deleted service, and checks those experiments again."""
+    """Updates the names in the experiments that use a changed or deleted service, and checks them again."""
     following.follow_in_templates()
     losing = Experiment.objects.filter(archived=False, versions__references__has_key="places")
     experiments = list(dict.fromkeys([*uses.experiments_of(change.key), *losing]))
     for experiment in experiments:
         following.follow_names(experiment, change.by)
-    check(experiments)
+    store_problems(experiments)
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
@@ -40,12 +40,12 @@ def follow_journeys(service: Target) -> None:
     naming = [experiment.pk for experiment in uses.experiments_of(service.pk)]
     rows = Experiment.objects.filter(Q(pk__in=naming) | Q(target__in=dependencies(service)), archived=False)
     is_broken = any(journey.problem for journey in service.journeys.all())
-    check(rows if is_broken else rows.exclude(problem=""))
+    store_problems(rows if is_broken else rows.exclude(problem=""))
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def follow_guard_rails(environment: Environment) -> None:
-    check(Experiment.objects.filter(target__environment=environment, archived=False))
+    store_problems(Experiment.objects.filter(target__environment=environment, archived=False))
 
 
 def check_oldest() -> None:
@@ -54,12 +54,13 @@ def check_oldest() -> None:
     is_due = Q(checked_at=None) | Q(checked_at__lt=now - MAX_AGE)
     is_due |= Q(checked_at__lt=now - MAX_AGE_OF_PROBLEM) & ~Q(problem="")
     due = Experiment.objects.filter(is_due, archived=False).order_by(F("checked_at").asc(nulls_first=True))
-    check(due[:MAX_PER_TICK])
+    store_problems(due[:MAX_PER_TICK])
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
-def check(experiments: Iterable[Experiment]) -> None:
-    with remembered():
+def store_problems(experiments: Iterable[Experiment]) -> None:
+    """Checks the experiments, and stores with each why it can't run, or ""."""
+    with cache_lookups():
         for experiment in experiments:
             version = following.follow_names(experiment)
             problem = _find_problem(version, experiment.target) if version and not experiment.archived else ""
@@ -67,9 +68,9 @@ def check(experiments: Iterable[Experiment]) -> None:
 
 
 def _find_problem(version: ExperimentVersion, target: Target) -> str:
-    """Returns the first reason, in words that the whole team of the target may read."""
+    """Returns the first reason why the version can't run, in words that its whole team may read, or ""."""
     try:
-        other_services.checked(version, target)
+        other_services.check_other_services(version, target)
     except EngineError as error:
         return error.message
     try:
@@ -84,9 +85,10 @@ def _find_problem(version: ExperimentVersion, target: Target) -> str:
 
 
 def _hide_other_teams(message: str, version: ExperimentVersion, target: Target) -> str:
-    """The engine's message may name any service of the document, or its nodes.
+    """Returns the message, or a general one if it might name another team's service.
 
-    For a lost zone or host, it may name the zones and hosts of the whole application.
+    The engine's message may name any service of the document, or its nodes. For a lost zone or host, it may name the
+    zones and hosts of the whole application.
     """
     around = lost_places.keys_around(target) if "places" in version.references else set()
     named = Target.objects.filter(pk__in={*version.service_keys.values(), *around})

@@ -19,7 +19,7 @@ from apps.experiments.library import Library
 from apps.experiments.models import LISTED, Experiment, ExperimentVersion, SavedTemplate, with_last_runs
 from apps.targets.applications import members_of
 from apps.targets.models import Target
-from apps.targets.services import named, remembered
+from apps.targets.services import cache_lookups, service_named
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.experiment import Experiment as Definition
 from engine.experiment import plugins
@@ -44,7 +44,7 @@ def index(request: HttpRequest) -> HttpResponse:
         "listing": listing,
         "experiments": with_last_runs(listing.rows),
         "archived": archived,
-        "kept": kept_drafts.find(request, None, request.path),
+        "kept": kept_drafts.find_draft(request, None, request.path),
         "any_archived": Experiment.objects.filter(LISTED, archived=True).exists(),
         "any_target": Target.objects.exists(),
     }
@@ -58,8 +58,8 @@ def faults(request: HttpRequest) -> HttpResponse:
         "library": Library.of(request.GET),
         "services": [service.label for service in Target.objects.only("name")],
         "drivers": catalogue.entries("drivers"),
-        "plugins": plugins.loaded(),
-        "skipped": plugins.skipped(),
+        "plugins": plugins.loaded_plugins(),
+        "skipped": plugins.skipped_plugins(),
     }
     return render(request, "experiments/faults.html", context)
 
@@ -75,7 +75,7 @@ def plug_in(request: HttpRequest, family: str, name: str) -> HttpResponse:
 
 
 @require_safe
-@remembered()
+@cache_lookups()
 def detail(request: HttpRequest, pk: int) -> HttpResponse:
     experiment = get_object_or_404(_experiments(), pk=pk)
     version, current = _asked_version(request, experiment), experiment.current
@@ -91,7 +91,7 @@ def detail(request: HttpRequest, pk: int) -> HttpResponse:
         "runs": experiment.runs[:20],
         "service": service,
         "is_searchable": version is not None and _is_searchable(version),
-        **_plan(version, service and (named(service.name, service.environment.name) or service)),
+        **_plan(version, service and (service_named(service.name, service.environment.name) or service)),
     }
     return render(request, "experiments/detail.html", context)
 
@@ -151,7 +151,7 @@ def add(request: HttpRequest) -> HttpResponse:
     return _edit(request, None)
 
 
-@remembered()
+@cache_lookups()
 def open_editor(request: HttpRequest, document: ExperimentDocument) -> HttpResponse:
     """The editor with an unsaved document, as the answer of another page."""
     editor = Editor.filled(document)
@@ -186,18 +186,18 @@ def edit(request: HttpRequest, pk: int) -> HttpResponse:
 
 
 @never_cache  # Back must ask for the draft
-@remembered()
+@cache_lookups()
 def _edit(request: HttpRequest, instance: Experiment | None) -> HttpResponse:
     asked, address = request.POST.get("draft"), request.get_full_path()
     if asked == "keep":
-        kept_drafts.keep(request)
+        kept_drafts.save_draft(request)
         return HttpResponse(status=204)
     if asked == "discard":
-        kept_drafts.drop(request)
+        kept_drafts.discard_draft(request)
         return redirect(f"{request.path}?{request.POST.get('query', '')}".rstrip("?"))
     if request.method == "POST" and not asked:
         return _save(request, instance)
-    kept = kept_drafts.find(request, instance, address)
+    kept = kept_drafts.find_draft(request, instance, address)
     if kept and (asked or kept.opens_by_itself):
         editor = Editor.posted(kept.fields, instance)
         return _editor_page(request, editor, address, kept=kept, is_restored=True)
@@ -208,9 +208,9 @@ def _save(request: HttpRequest, instance: Experiment | None) -> HttpResponse:
     editor = Editor.posted(request.POST, instance)
     application = as_tests.asked_application(request)
     if not (saved := editor.save(request.user, application)):
-        kept_drafts.keep(request)
+        kept_drafts.save_draft(request)
         return _editor_page(request, editor, request.get_full_path(), status=409 if editor.newer else 400)
-    kept_drafts.drop(request)
+    kept_drafts.discard_draft(request)
     if instance is None and "template" in request.GET:
         offers.remember(saved, request.GET["template"])
     if "start" in request.POST:
@@ -226,7 +226,7 @@ def _unsaved(request: HttpRequest, editor: Editor, **context: object) -> HttpRes
     address = f"{reverse('experiments:add')}?new={secrets.token_hex(4)}"
     if application := as_tests.asked_application(request):
         address += f"&application={application.pk}"
-    kept = kept_drafts.find(request, None, address)
+    kept = kept_drafts.find_draft(request, None, address)
     return _editor_page(request, editor, address, kept=kept, is_unsaved=True, **context)
 
 
@@ -288,7 +288,7 @@ def _posted(request: HttpRequest) -> Editor:
 
 
 @require_POST
-@remembered()
+@cache_lookups()
 def draw(request: HttpRequest) -> HttpResponse:
     """The editor after a change that adds or removes fields."""
     editor, do = _posted(request), request.POST.get("do", "")
@@ -310,7 +310,7 @@ def draw(request: HttpRequest) -> HttpResponse:
 
 
 @require_POST
-@remembered()
+@cache_lookups()
 def preview(request: HttpRequest) -> HttpResponse:
     editor = _posted(request)
     context = {"editor": editor, "swapped": True, "lines": editor.summaries(), **editor.preview()}

@@ -12,7 +12,7 @@ from pathlib import Path
 from apps.histories.models import History
 from engine.formats.json_object import Json
 from engine.history.nemesis import windows
-from engine.host.actor import first_to_go
+from engine.host.actor import prefer_for_oom_kill
 from engine.state import write as write_json
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -45,7 +45,7 @@ def judge(history: History, heard: Heard) -> Json:
             stderr=subprocess.PIPE,
             text=True,
         )
-        first_to_go(child.pid)  # a small archive can hold a huge history
+        prefer_for_oom_kill(child.pid)  # a small archive can hold a huge history
         words = _listen(child)
         try:
             ended = _follow(child, words, heard, time.monotonic() + allowed)

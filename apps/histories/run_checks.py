@@ -22,7 +22,7 @@ WORST_FIRST = (Verdict.VIOLATED, Verdict.UNKNOWN, Verdict.HELD)
 
 
 class Check(NamedTuple):
-    """The verdict is about the data alone, and empty while the run is active."""
+    """The consistency check of a run. Its verdict is only about the data, and empty while the run is active."""
 
     run: Run
     workload: str
@@ -34,32 +34,33 @@ class Check(NamedTuple):
         return catalogue.title("workloads", self.workload) if self.workload else "Data saved by journeys"
 
 
-def runs() -> QuerySet[Run]:
-    """Those with a workload, or with journeys that check their data. Of an assessment's many runs, only failed ones."""
+def runs_with_data_checks() -> QuerySet[Run]:
+    """Returns the runs with a workload or with journeys' data checks. Of the latter, assessments add only failed ones."""
     of_journeys = HAS_EFFECTS & (LISTED | Q(verdict=Verdict.VIOLATED))
     with_workload = ExperimentVersion._base_manager.filter(document__has_key="workload")
     rows: QuerySet[Run] = Run.objects.filter(Q(version__in=with_workload) | of_journeys, archived=False)
     return rows.select_related("target", "version__experiment").defer("result", "target_document")
 
 
-def of_runs(rows: Iterable[Run]) -> list[Check]:
-    """Reads only parts of each result. Only the journeys among them can name another team's service."""
+def checks_of_runs(rows: Iterable[Run]) -> list[Check]:
+    """Returns the consistency check of each run, reading only the needed parts of its result."""
     by_key = {run.pk: run for run in rows}
     results = Run.objects.filter(pk__in=by_key).values_list(
         "pk", "result__checks", "result__operations", "result__journeys"
     )
     return [
-        _check(by_key[pk], [*(checks or ()), *_effects(by_key[pk], journeys)], operations)
+        _summarize_checks(by_key[pk], [*(checks or ()), *_visible_effects(by_key[pk], journeys)], operations)
         for pk, checks, operations, journeys in results
     ]
 
 
-def _effects(run: Run, journeys: list[Json] | None) -> list[Json]:
+def _visible_effects(run: Run, journeys: list[Json] | None) -> list[Json]:
+    """Returns the results of the journeys' data checks, without the names of other teams' services."""
     shown = run.veil.result({"journeys": journeys})["journeys"] if journeys else ()
     return [effect for journey in shown for effect in journey.get("effects", ())]
 
 
-def _check(run: Run, stored: list[Json], operations: Json | None) -> Check:
+def _summarize_checks(run: Run, stored: list[Json], operations: Json | None) -> Check:
     workload = next(iter(run.version.document.get("workload") or ()), "")
     if not run.done:
         return Check(run, workload, "", "")
@@ -75,19 +76,27 @@ def _check(run: Run, stored: list[Json], operations: Json | None) -> Check:
     return Check(run, workload, verdict, headline)
 
 
-def with_histories(query: QueryDict) -> tuple[paging.Listing, list[Check | History]]:
-    """Returns one page of both, the newest first."""
+def list_checks_and_histories(query: QueryDict) -> tuple[paging.Listing, list[Check | History]]:
+    """Returns one page of the runs' checks and the uploaded histories, the newest first."""
     q, histories = paging.search_text(query.get("q", "")), History.objects.defer("result")
     of_checks, of_uploads = (
         paging.matching(rows, q, *columns)
         .order_by()
         .annotate(is_run=Value(rows.model is Run))
         .values_list("created_at", "id", "is_run")
-        for rows, columns in ((runs(), SEARCHED), (histories, ("name", "note", "headline", "uploaded_by")))
+        for rows, columns in (
+            (runs_with_data_checks(), SEARCHED),
+            (histories, ("name", "note", "headline", "uploaded_by")),
+        )
     )
     both = of_checks.union(of_uploads, all=True).order_by("-created_at", "-id")
     page = Paginator(both, paging.PAGE_SIZE).get_page(query.get("page"))
-    checks = {c.run.pk: c for c in of_runs(runs().filter(pk__in=[pk for _, pk, is_run in page if is_run]))}
+    checks = {
+        c.run.pk: c
+        for c in checks_of_runs(
+            runs_with_data_checks().filter(pk__in=[pk for _, pk, is_run in page if is_run])
+        )
+    }
     uploads = histories.in_bulk([pk for _, pk, is_run in page if not is_run])
     found = ((checks if is_run else uploads).get(pk) for _, pk, is_run in page)
     return paging.Listing(page, q, {}), [row for row in found if row]

@@ -67,7 +67,7 @@ class UploadForm(JudgeForm):
 
 @require_GET
 def index(request: HttpRequest) -> HttpResponse:
-    listing, rows = run_checks.with_histories(request.GET)
+    listing, rows = run_checks.list_checks_and_histories(request.GET)
     return render(request, "histories/list.html", {"rows": rows, "listing": listing})
 
 
@@ -131,7 +131,7 @@ def describe(request: HttpRequest, pk: int) -> HttpResponse:
     history = get_object_or_404(LISTED, pk=pk)
     name, note = request.POST.get("name", ""), request.POST.get("note", "")
     try:
-        with versions.saving(history, versions.sent_by(request)):
+        with versions.lock_unless_stale(history, versions.posted_version(request)):
             services.describe(history, name, note)
     except versions.Stale:
         return _show(request, history, {"name": name, "note": note})

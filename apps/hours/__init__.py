@@ -34,8 +34,8 @@ class Window:
         return (day in self.days and now >= self.start) or ((day - 1) % 7 in self.days and now < self.end)
 
 
-def window(text: str) -> Window | None:
-    """`Mon-Fri 09:00-17:00` or `22:00-04:00`; None for "". Raises BadInput."""
+def parse_window(text: str) -> Window | None:
+    """Parses `Mon-Fri 09:00-17:00` or `22:00-04:00`. Returns None for "", and raises BadInput."""
     if not text:
         return None
     match = _WINDOW.fullmatch(text)
@@ -45,10 +45,10 @@ def window(text: str) -> Window | None:
         start, end = time.fromisoformat(match["start"]), time.fromisoformat(match["end"])
     except ValueError:
         raise BadInput([Problem("window", f"Enter days and hours, for example {EXAMPLE}.")]) from None
-    return Window(_days(match["days"]), start, end)
+    return Window(_parse_weekdays(match["days"]), start, end)
 
 
-def _days(text: str | None) -> frozenset[int]:
+def _parse_weekdays(text: str | None) -> frozenset[int]:
     days: set[int] = set()
     for part in (text or "mon-sun").lower().replace(",", " ").split():
         first, _, last = part.partition("-")
@@ -60,13 +60,13 @@ def _days(text: str | None) -> frozenset[int]:
 
 @cache
 def zones() -> frozenset[str]:
-    """All time zones. Cached, because the lookup reads hundreds of files."""
+    """Returns the names of all time zones. It is cached, because the lookup reads hundreds of files."""
     return frozenset(available_timezones())
 
 
 @cache
 def common_zones() -> tuple[str, ...]:
-    """UTC and the time zones named after a place."""
+    """Returns UTC and the time zones that are named after a place."""
     return ("UTC", *sorted(zone for zone in zones() if "/" in zone and not zone.startswith("Etc/")))
 
 
@@ -77,17 +77,17 @@ def zone_problems(zone: str) -> list[Problem]:
 
 
 def clean_window(text: object) -> str:
-    """The hours in a form's field. Raises ValidationError."""
+    """Returns the hours in a form's field, with normalized spaces. Raises ValidationError."""
     hours = " ".join(str(text).split())
     try:
-        window(hours)
+        parse_window(hours)
     except BadInput as error:
         raise ValidationError(error.problems[0].message) from None
     return hours
 
 
 def clean_zone(text: object) -> str:
-    """The time zone of a form's field. Raises ValidationError."""
+    """Returns the time zone in a form's field. Raises ValidationError if it is unknown."""
     zone = str(text).strip()
     if problems := zone_problems(zone):
         raise ValidationError(problems[0].message)

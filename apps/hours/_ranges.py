@@ -11,15 +11,15 @@ SUNDAY = 7  # as well as 0
 _RANGE = re.compile(r"([0-9]{1,2}|[A-Z]{3})-([0-9]{1,2}|[A-Z]{3})(?:/([1-9][0-9]?))?")
 
 
-def unwrapped(text: str, field: str) -> str:
-    """The field with the values of such ranges in their place. Anything else stays as it is."""
-    return ",".join(_unwrapped(part, field) for part in text.split(","))
+def expand_wrapping_ranges(text: str, field: str) -> str:
+    """Returns the cron field with each range that wraps around, such as 22-6, in a form that cron accepts."""
+    return ",".join(_expand_wrapping_range(part, field) for part in text.split(","))
 
 
-def _unwrapped(part: str, field: str) -> str:
+def _expand_wrapping_range(part: str, field: str) -> str:
     if not (found := _RANGE.fullmatch(part.upper())):
         return part
-    start, end = _number(found[1], field), _number(found[2], field)
+    start, end = _parse_field_value(found[1], field), _parse_field_value(found[2], field)
     if start is None or end is None or start <= end:
         return part
     if field == "day" and found[3]:  # months differ in length, so the step has no one meaning
@@ -31,7 +31,7 @@ def _unwrapped(part: str, field: str) -> str:
     return ",".join(map(str, values[:: int(found[3] or 1)]))
 
 
-def _number(text: str, field: str) -> int | None:
+def _parse_field_value(text: str, field: str) -> int | None:
     first, last = BOUNDS[field]
     if text in NAMES.get(field, ()):
         return first + NAMES[field].index(text)

@@ -43,7 +43,7 @@ class Delay:
     most: float = 0.0
     seed: str = ""
 
-    def moved(self, time: datetime) -> datetime:
+    def add_to(self, time: datetime) -> datetime:
         share = random.Random(f"{self.seed} {time.isoformat()}").random()
         return time + timedelta(seconds=int(share * self.most))
 
@@ -60,19 +60,19 @@ class FireTimes:
 
 
 def check(cron: str, zone: str) -> None:
-    """Raises BadInput with problems at `cron` and `timezone`."""
-    problems = [Problem("cron", why)] if (why := _wrong(cron)) else []
+    """Raises BadInput if the cron line or the time zone is invalid."""
+    problems = [Problem("cron", why)] if (why := _why_invalid(cron)) else []
     problems += hours.zone_problems(zone)
     if problems:
         raise BadInput(problems)
 
 
-def fields(line: str) -> str:
-    """The five fields of a line, also of a nickname such as @daily, of plain words and of ranges such as 22-6."""
+def to_cron_line(line: str) -> str:
+    """Returns the five cron fields for a nickname such as @daily, for plain words, or for ranges such as 22-6."""
     line = " ".join(line.split())
     if _is_cron(line):
-        return " ".join(map(_ranges.unwrapped, line.split(), FIELDS))
-    return NICKNAMES.get(line.lower()) or phrases.line(line) or line
+        return " ".join(map(_ranges.expand_wrapping_ranges, line.split(), FIELDS))
+    return NICKNAMES.get(line.lower()) or phrases.phrase_to_cron(line) or line
 
 
 def _is_cron(line: str) -> bool:
@@ -81,8 +81,8 @@ def _is_cron(line: str) -> bool:
     return len(parts) == len(FIELDS) and not re.search("[a-zA-Z:]", parts[0] + parts[1])
 
 
-def once(line: str) -> datetime | None:
-    """The local time of a line such as `2026-12-24 03:00`, which fires once; None for other lines."""
+def parse_single_time(line: str) -> datetime | None:
+    """Returns the local time of a line such as `2026-12-24 03:00`, or None for other lines."""
     try:
         return datetime.strptime(line, ONCE)
     except ValueError:
@@ -90,20 +90,20 @@ def once(line: str) -> datetime | None:
 
 
 def interval(line: str) -> timedelta | None:
-    """The time between two fire times of a line such as `@every 45m`; None for other lines."""
+    """Returns the time between two starts of a line such as `@every 45m`, or None for other lines."""
     every = EVERY.fullmatch(line)
     return timedelta(minutes=int(every[1]) * phrases.MINUTES[every[2]]) if every else None
 
 
-def _wrong(cron: str) -> str:
+def _why_invalid(cron: str) -> str:
     if step := interval(cron):
         return "Use at most 365 days." if step.days > 365 else ""
-    if moment := once(cron):
+    if moment := parse_single_time(cron):
         return hours.why_out_of_range(moment)
     if cron.startswith("@"):
         return f"Unknown expression {cron}. Use {', '.join(NICKNAMES)} or five fields like {EXAMPLE}"
     if not _is_cron(cron):
-        if re.search("[a-zA-Z]", cron) and "*" not in cron and (why := phrases.objection(cron)):
+        if re.search("[a-zA-Z]", cron) and "*" not in cron and (why := phrases.why_unclear(cron)):
             return why
         return f"Enter words like “weekdays at 9:30”, or five fields: {', '.join(FIELDS)}. Example: {EXAMPLE}"
     try:
@@ -119,7 +119,7 @@ def _wrong(cron: str) -> str:
 @lru_cache(maxsize=1000)
 def words(cron: str) -> str:
     """Returns words such as `At 02:30 on Monday through Friday`, or the line itself if it is invalid."""
-    if moment := once(cron):
+    if moment := parse_single_time(cron):
         return f"Once, on {moment:%a %-d %b %Y at %H:%M}"
     if every := EVERY.fullmatch(cron):
         return f"Every {every[1]} {UNITS[every[2]]}"
@@ -129,19 +129,19 @@ def words(cron: str) -> str:
         return cron
 
 
-def after(cron: str, zone: str, moment: datetime, delay: Delay = PUNCTUAL) -> Iterator[datetime]:
-    """The fire times after `moment` in UTC, in order and without duplicates, also when clocks change.
+def times_after(cron: str, zone: str, moment: datetime, delay: Delay = PUNCTUAL) -> Iterator[datetime]:
+    """Yields the fire times after `moment` in UTC, in order and without duplicates, also when clocks change.
 
     The `delay` has to be shorter than the time between two of them.
     """
-    for time in _exactly(cron, zone, moment - timedelta(seconds=delay.most)):
-        if (moved := delay.moved(time)) > moment:
+    for time in _undelayed_times_after(cron, zone, moment - timedelta(seconds=delay.most)):
+        if (moved := delay.add_to(time)) > moment:
             yield moved
 
 
-def _exactly(cron: str, zone: str, moment: datetime) -> Iterator[datetime]:
+def _undelayed_times_after(cron: str, zone: str, moment: datetime) -> Iterator[datetime]:
     last = moment.astimezone(UTC)
-    if single := once(cron):
+    if single := parse_single_time(cron):
         time = single.replace(tzinfo=ZoneInfo(zone)).astimezone(UTC)
         if time > last:
             yield time
@@ -159,22 +159,22 @@ def _exactly(cron: str, zone: str, moment: datetime) -> Iterator[datetime]:
             yield (last := time)
 
 
-def following(
+def next_times(
     cron: str, zone: str, moment: datetime, count: int = 5, delay: Delay = PUNCTUAL
 ) -> list[datetime]:
-    times = after(cron, zone, moment, delay)
+    times = times_after(cron, zone, moment, delay)
     return [time for _, time in zip(range(count), times, strict=False)]
 
 
-def between(cron: str, zone: str, start: datetime, end: datetime, delay: Delay = PUNCTUAL) -> FireTimes:
-    """The fire times after `start` up to `end`. The work is bounded for any span."""
+def times_between(cron: str, zone: str, start: datetime, end: datetime, delay: Delay = PUNCTUAL) -> FireTimes:
+    """Returns the newest fire times after `start` up to `end`. The work is bounded for any span."""
     times: deque[datetime] = deque(maxlen=MAX_LISTED)
     seen = 0
-    for time in after(cron, zone, start, delay):
+    for time in times_after(cron, zone, start, delay):
         if time > end:
             return FireTimes(tuple(times), seen > MAX_LISTED)
         times.append(time)
         seen += 1
         if seen >= MAX_STEPS and time < end - LISTED_SPAN:
-            return FireTimes(between(cron, zone, end - LISTED_SPAN, end, delay).times, True)
+            return FireTimes(times_between(cron, zone, end - LISTED_SPAN, end, delay).times, True)
     return FireTimes(tuple(times), seen > MAX_LISTED)

@@ -15,7 +15,7 @@ YEARS = range(2000, 2200)
 
 @dataclass(frozen=True)
 class Period:
-    """Both days belong to it."""
+    """A range of days that includes both `first` and `last`."""
 
     first: date
     last: date
@@ -44,7 +44,7 @@ def midnight_before(day: date) -> datetime:
     return datetime.combine(day, time(), timezone.get_default_timezone())
 
 
-def local(moment: datetime) -> datetime:
+def to_local_time(moment: datetime) -> datetime:
     return moment.astimezone(timezone.get_default_timezone())
 
 
@@ -54,7 +54,7 @@ def quarter_of(day: date) -> Period:
 
 
 def quick_choices() -> dict[str, Period]:
-    today = local(timezone.now()).date()
+    today = to_local_time(timezone.now()).date()
     return {
         "This quarter": quarter_of(today),
         "Last quarter": quarter_of(quarter_of(today).first - DAY),
@@ -69,7 +69,7 @@ def read_period(first: object, last: object) -> Period:
 
     Without `to`, the period ends today. Without both, it is this quarter.
     """
-    today = local(timezone.now()).date()
+    today = to_local_time(timezone.now()).date()
     if not first and not last:
         return quarter_of(today)
     period = Period(_read_day("from", first), _read_day("to", last) if last else today)

@@ -2,7 +2,7 @@
 
 import re
 
-from apps.hours._ranges import unwrapped
+from apps.hours._ranges import expand_wrapping_ranges
 
 DAYS = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
 ORDINALS = {"first": "#1", "second": "#2", "third": "#3", "fourth": "#4", "last": "L"}
@@ -47,24 +47,25 @@ class _Unclear(ValueError):
     """Says what to write instead."""
 
 
-def line(phrase: str) -> str:
-    """The line that means the same; "" where the phrase is not understood as a whole."""
+def phrase_to_cron(phrase: str) -> str:
+    """Returns the cron line that means the same, or "" if the phrase is not understood as a whole."""
     try:
-        return _line(phrase)
+        return _parse_phrase(phrase)
     except _Unclear:
         return ""
 
 
-def objection(phrase: str) -> str:
-    """Why the phrase is not understood; "" where there is nothing specific to say."""
+def why_unclear(phrase: str) -> str:
+    """Returns why the phrase is not understood, or "" if there is nothing specific to say."""
     try:
-        _line(phrase)
+        _parse_phrase(phrase)
     except _Unclear as error:
         return str(error)
     return ""
 
 
-def _line(phrase: str) -> str:
+def _parse_phrase(phrase: str) -> str:
+    """Converts a phrase such as `weekdays at 9:30` to a cron line. Raises _Unclear with what to write."""
     phrase = phrase.lower()
     if counted := _COUNTED.search(phrase):
         raise _Unclear(
@@ -73,7 +74,7 @@ def _line(phrase: str) -> str:
     for pattern, meaning in _SYNONYMS.items():
         phrase = re.sub(pattern, meaning, phrase)
     if every := INTERVAL.fullmatch(phrase):
-        return _every(int(every[1] or 1) * MINUTES[every[2][0]])
+        return _interval_to_line(int(every[1] or 1) * MINUTES[every[2][0]])
     time, part = TIME.search(phrase), _PART.search(phrase)
     rest = _PART.sub("\0", TIME.sub("\0", phrase, count=1), count=1)
     if _PART.search(rest) or re.search(r"\band (every )?\0|\0 ?and\b", rest):
@@ -83,12 +84,12 @@ def _line(phrase: str) -> str:
     words = FILLERS.sub(" ", rest.replace("\0", " ")).split()
     if not (time or part or words):
         return ""
-    if not (days := _days(" ".join(word.removesuffix("s") for word in words))):
+    if not (days := _parse_days(" ".join(word.removesuffix("s") for word in words))):
         unknown = " ".join(words)[:40]
         raise _Unclear(
             f"Can't read “{unknown}”. Enter words like “weekdays at 9:30”, or five fields like 30 2 * * 1-5."
         )
-    hour = _hour(time, part[1] if part else "")
+    hour = _parse_hour(time, part[1] if part else "")
     if part and ("week" in words or (part[1] == "night" and days == NAMED["weekend"])):
         raise _Unclear(
             f"It is unclear which {part[1]}s are meant. Name the days, as in “mon to fri at 23:00”."
@@ -100,8 +101,8 @@ def _line(phrase: str) -> str:
     return f"{int(time[2] or 0) if time else 0} {hour} {days}"
 
 
-def _hour(time: re.Match[str] | None, part: str) -> int:
-    """From 0 to 23. Without am, pm or a part of the day, the clock has 24 hours."""
+def _parse_hour(time: re.Match[str] | None, part: str) -> int:
+    """Returns the hour from 0 to 23. Without am, pm or a part of the day, the clock has 24 hours."""
     if not time:
         if part not in ("", "night"):
             raise _Unclear(f"Add the time, as in “every {part} at 5”.")
@@ -120,8 +121,8 @@ def _hour(time: re.Match[str] | None, part: str) -> int:
     return meant.pop()
 
 
-def _every(minutes: int) -> str:
-    """By the clock where cron can say it: 45 minutes do not fit into an hour."""
+def _interval_to_line(minutes: int) -> str:
+    """Returns a cron line for the interval, or `@every …` if it does not divide an hour or a day."""
     if minutes < 60 and 60 % minutes == 0:
         return f"*/{minutes} * * * *"
     if minutes < MINUTES["d"] and minutes % 60 == MINUTES["d"] % minutes == 0:
@@ -132,20 +133,25 @@ def _every(minutes: int) -> str:
     return f"@every {minutes // MINUTES[unit]}{unit}"
 
 
-def _days(words: str) -> str:
+def _parse_days(words: str) -> str:
+    """Returns the cron fields for day, month and weekday that the words mean, or ""."""
     if words in NAMED:
         return NAMED[words]
     if day := re.fullmatch(r"(?:month(?:ly)? )?(\d\d?)(?:st|nd|rd|th)(?: month)?", words):
         return f"{day[1]} * *"
-    if (nth := re.fullmatch(r"(\w+) (\w+) month", words)) and nth[1] in _WEEKS and _weekday(nth[2]):
-        return f"* * {_weekday(nth[2])}{_WEEKS[nth[1]]}"
+    if (nth := re.fullmatch(r"(\w+) (\w+) month", words)) and nth[1] in _WEEKS and _weekday_number(nth[2]):
+        return f"* * {_weekday_number(nth[2])}{_WEEKS[nth[1]]}"
     ranges = re.sub(r"(?:from )?(\w+) (?:to|through|-) ", r"\1-", words)
-    spans = [[_weekday(day.removesuffix("s")) for day in span.split("-", 1)] for span in ranges.split()]
+    spans = [
+        [_weekday_number(day.removesuffix("s")) for day in span.split("-", 1)] for span in ranges.split()
+    ]
     if all(all(span) and len(set(span)) == len(span) for span in spans):
-        return "* * " + unwrapped(",".join("-".join(map(str, span)) for span in spans), "weekday")
+        return "* * " + expand_wrapping_ranges(
+            ",".join("-".join(map(str, span)) for span in spans), "weekday"
+        )
     return ""
 
 
-def _weekday(word: str) -> int:
-    """From 1 for Monday; 0 for another word."""
+def _weekday_number(word: str) -> int:
+    """Returns 1 for Monday up to 7 for Sunday, and 0 for any other word."""
     return next((i for i, day in enumerate(DAYS, 1) if len(word) > 2 and day.startswith(word)), 0)

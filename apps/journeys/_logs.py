@@ -16,7 +16,10 @@ from engine.target import Target as EngineTarget
 
 
 def services_to_read(journey: Journey, target: Target, by: By | None) -> list[EngineTarget]:
-    """A worker that was seen but not yet added has no owner, so its log needs the right to use the host."""
+    """Returns the services whose logs *Try* reads for errors, if the journey changes data.
+
+    A worker that was seen but not yet added has no owner, so its log needs the right to use the host.
+    """
     if not any(step.changes_data for step in journey.steps):
         return []
     kinds = (WORKER,) if journey.effects else (WORKER, "http", "grpc")
@@ -32,9 +35,10 @@ def _offered_workers(target: Target) -> Iterator[EngineTarget]:
             yield EngineTarget.from_dict(call.caller.document)
 
 
-def watching(
+def collect_log_errors(
     services: list[EngineTarget], journey: Journey, target: Target
 ) -> AbstractContextManager[list[str]]:
+    """Returns a context that collects the errors which these services log while it lasts."""
     if not services:
         return nullcontext([])
     rows = {row.name: row for row in with_workers(target)}
@@ -44,4 +48,4 @@ def watching(
         guards[service.name].permit_reading(service, node)
 
     documents = [journey.to_dict(), *(row.connection for row in rows.values())]
-    return log_errors.watching(services, documents, permit_reading)
+    return log_errors.collect_new_errors(services, documents, permit_reading)

@@ -40,7 +40,7 @@ class Editor:
         self.lines: document.Lines = {}
         self.problems: list[str] = []  # that belong to no field
         self._rows: dict[str, RequestForm] = {}  # by their places in the document
-        shown = _substituted(journey or {}, _SEALED, self._numbered)
+        shown = _substitute_in_json(journey or {}, _SEALED, self._secret_to_number)
         self.yaml = sent.get("text", "").replace("\r\n", "\n") if sent else rewrite(yaml, shown)
         if self.as_yaml:
             self.form: Any = YamlForm(sent, initial={"text": self.yaml})
@@ -57,14 +57,14 @@ class Editor:
 
     def commented_yaml(self, checked: Json) -> str:
         """Returns the YAML to store with the `checked` journey. It has no secrets, and is empty without comments."""
-        return rewrite(self.yaml, _substituted(checked, _SEALED, SEALED)) if "#" in self.yaml else ""
+        return rewrite(self.yaml, _substitute_in_json(checked, _SEALED, SEALED)) if "#" in self.yaml else ""
 
-    def _numbered(self, sealed: re.Match[str]) -> str:
+    def _secret_to_number(self, sealed: re.Match[str]) -> str:
         if sealed[0] not in self.secrets:
             self.secrets.append(sealed[0])
         return f"{SEALED}{self.secrets.index(sealed[0]) + 1}"
 
-    def _sealed(self, numbered: re.Match[str]) -> str:
+    def _number_to_secret(self, numbered: re.Match[str]) -> str:
         if not 1 <= int(numbered[1]) <= len(self.secrets):
             raise BadInput(
                 [Problem("", f"This journey has no secret named {numbered[0]}. Enter the value itself.")]
@@ -72,9 +72,9 @@ class Editor:
         return self.secrets[int(numbered[1]) - 1]
 
     def journey(self, up: str = "") -> Any:
-        """The document that was sent, with the request of the number `up` before its predecessor.
+        """Returns the document that was sent, with request number `up` moved one place up.
 
-        Raises BadInput, without problems where the fields show them.
+        Raises BadInput, which has no problems if the fields already show them.
         """
         if not self.form.is_valid() or not (self.as_yaml or self.requests.is_valid()):
             raise BadInput(
@@ -92,9 +92,9 @@ class Editor:
                 rows = [row for row in ordered if row.cleaned_data["part"] == part]
                 data |= {part: [row.document() for row in rows]} if rows else {}
                 self._rows |= {f"{part}.{i}": row for i, row in enumerate(rows)}
-        return _substituted(data, _NUMBERED, self._sealed)
+        return _substitute_in_json(data, _NUMBERED, self._number_to_secret)
 
-    def blame(self, problems: Iterable[Problem]) -> None:
+    def show_problems(self, problems: Iterable[Problem]) -> None:
         """Shows each problem at its field."""
         for problem in problems:
             part, _, rest = problem.where.partition(".")
@@ -112,7 +112,7 @@ class Editor:
                 self.problems.append(str(problem) if self.as_yaml else problem.message)
 
 
-def _substituted(data: Any, pattern: re.Pattern[str], replacement: Any) -> Any:
-    """Sealed texts and their numbers have no character that JSON escapes."""
+def _substitute_in_json(data: Any, pattern: re.Pattern[str], replacement: Any) -> Any:
+    """Replaces the pattern throughout the data's JSON. Sealed secrets have no character that JSON escapes."""
     text = orjson.dumps(data, option=orjson.OPT_NON_STR_KEYS).decode()
     return orjson.loads(pattern.sub(replacement, text))

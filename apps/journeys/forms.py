@@ -49,23 +49,25 @@ class _Textarea(forms.Textarea):
         return None if text is None else secrets.reveal_typed_text(text)
 
 
-def _text(label: str, help: str = "", example: str = "", rows: int = 0, **options: Any) -> forms.CharField:
+def _text_field(
+    label: str, help: str = "", example: str = "", rows: int = 0, **options: Any
+) -> forms.CharField:
     attributes = CODE | ({"placeholder": example} if example else {})
     widget = _Textarea(attributes | {"rows": rows}) if rows else forms.TextInput(attributes)
     return forms.CharField(label=label, help_text=help, required=False, widget=widget, **options)
 
 
-def _choice(label: str, choices: dict[str, str]) -> forms.CharField:
+def _choice_field(label: str, choices: dict[str, str]) -> forms.CharField:
     return forms.CharField(label=label, required=False, widget=forms.Select(choices=list(choices.items())))
 
 
-def _rest() -> forms.JSONField:
-    """The keys without a field, which only YAML shows."""
+def _other_keys_field() -> forms.JSONField:
+    """Returns a hidden field for the keys that have no field of their own, which only YAML shows."""
     return forms.JSONField(required=False, widget=forms.HiddenInput)
 
 
 class PasteForm(forms.Form):
-    text = _text(
+    text = _text_field(
         "curl commands",
         "In your browser's network tab, use “Copy as cURL”. You can also paste grpcurl commands or a file's contents.",
         'curl https://shop.example.com/login --json \'{"user": "anna", "password": "…"}\'\n'
@@ -89,56 +91,61 @@ class PasteForm(forms.Form):
 
 
 class YamlForm(forms.Form):
-    text = _text("Journey as YAML", "Comments are saved, so write no secret into them.", rows=26)
+    text = _text_field("Journey as YAML", "Comments are saved, so write no secret into them.", rows=26)
 
 
 class JourneyForm(forms.Form):
     name = forms.CharField(
         label="Name", help_text="What the journey creates, for example “order”.", required=False
     )
-    rate = _text("Rate", "How often a run sends the journey.", "5/s")
-    timeout = _text("Timeout", "Applies to each request.", "5s")
-    monitor = _text("Monitoring interval", "From 5s to 24h. Leave empty to send it only during runs.", "Off")
-    rest = _rest()
+    rate = _text_field("Rate", "How often a run sends the journey.", "5/s")
+    timeout = _text_field("Timeout", "Applies to each request.", "5s")
+    monitor = _text_field(
+        "Monitoring interval", "From 5s to 24h. Leave empty to send it only during runs.", "Off"
+    )
+    rest = _other_keys_field()
 
     @classmethod
     def values(cls, journey: Json) -> Json:
+        """Returns the form's initial values for a journey's document."""
         own = {key: value for key, value in journey.items() if key in cls.base_fields}
         return own | {"rest": {key: value for key, value in journey.items() if key not in (*own, *PARTS)}}
 
     def document(self) -> Json:
-        return _joined(self.cleaned_data)
+        return _join_with_other_keys(self.cleaned_data)
 
 
 class RequestForm(forms.Form):
     """A request of the setup, a step or an effect."""
 
-    part = _choice("Role", PARTS | {"": "Remove"})
-    source = _choice("Method", {})
-    address = _text("Path, query or command", example="/orders")
-    service = _choice("Service", {})
-    status = _text("Good status", example="2xx")
-    headers = _text("Headers", "One per line, for example Authorization: Bearer {token}.", rows=3)
-    keep = _text("Keep from the response", "One per line, for example token: data.token.", rows=3)
-    kind = _choice("Body format", KINDS)
-    body = _text(
+    part = _choice_field("Role", PARTS | {"": "Remove"})
+    source = _choice_field("Method", {})
+    address = _text_field("Path, query or command", example="/orders")
+    service = _choice_field("Service", {})
+    status = _text_field("Good status", example="2xx")
+    headers = _text_field("Headers", "One per line, for example Authorization: Bearer {token}.", rows=3)
+    keep = _text_field("Keep from the response", "One per line, for example token: data.token.", rows=3)
+    kind = _choice_field("Body format", KINDS)
+    body = _text_field(
         "Body", "{mark} inserts the test ID. {uuid} and {hex32} insert a new random ID.", rows=5, strip=False
     )
-    redirects_to = _text("Redirects to", "A path such as /orders/*.")
-    poll = _text("Poll for", "Repeats the request until it succeeds, for at most this long. Example: 30s.")
-    by = _text(
+    redirects_to = _text_field("Redirects to", "A path such as /orders/*.")
+    poll = _text_field(
+        "Poll for", "Repeats the request until it succeeds, for at most this long. Example: 30s."
+    )
+    by = _text_field(
         "Kept id",
         "Name of a value that a step keeps, such as id. The check looks for this value instead of the test ID.",
     )
-    name = _text("Name of the check", "Name the outcome that is checked, for example “charged”.")
-    times = _choice("Each test ID arrives", TIMES)
-    find = _text("Entries in the response", "JMESPath, for example items[].ref.", "The whole list")
-    within = _text("Arrives within", example="10s")
-    requires = _text(
+    name = _text_field("Name of the check", "Name the outcome that is checked, for example “charged”.")
+    times = _choice_field("Each test ID arrives", TIMES)
+    find = _text_field("Entries in the response", "JMESPath, for example items[].ref.", "The whole list")
+    within = _text_field("Arrives within", example="10s")
+    requires = _text_field(
         "Requires check",
         "Name of another data check, such as “stored”. It must find every test ID that this check finds.",
     )
-    rest = _rest()
+    rest = _other_keys_field()
 
     def __init__(self, *args: Any, services: dict[str, str], **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -149,10 +156,11 @@ class RequestForm(forms.Form):
         )
         if "\n" in (self["address"].value() or ""):
             self.fields["address"].widget = _Textarea(CODE | {"rows": 3})
-        self.facts = _facts(self.initial.get("document", {}))
+        self.facts = _summarize_request(self.initial.get("document", {}))
 
     @classmethod
     def values(cls, part: str, request: Json) -> Json:
+        """Splits a request's document into the form's initial values."""
         rest = dict(request)
         source = next((key for key in (*SOURCES, *store_labels()) if key in rest), "get")
         kind = next((key for key in BODIES if key in rest), "json")
@@ -197,7 +205,7 @@ class RequestForm(forms.Form):
         return data
 
     def document(self) -> Json:
-        """Without the fields that the page hides for this role and source."""
+        """Returns the request's document, without the fields that are hidden for its role and source."""
         data = dict(self.cleaned_data)
         part, source, address, kind, body = map(data.pop, ("part", "source", "address", "kind", "body"))
         hidden = ["keep", "poll"] if part == "effects" else [*OF_EFFECTS]
@@ -208,7 +216,7 @@ class RequestForm(forms.Form):
         )
         request = (
             {source: address}
-            | _joined(data)
+            | _join_with_other_keys(data)
             | ({} if body is None or source not in METHODS else {kind: body})
         )
         return {key: value for key, value in request.items() if key not in hidden}
@@ -217,13 +225,13 @@ class RequestForm(forms.Form):
 RequestForms = forms.formset_factory(RequestForm, extra=0, max_num=200, absolute_max=200, validate_max=True)
 
 
-def _joined(data: Json) -> Json:
+def _join_with_other_keys(data: Json) -> Json:
     rest = data["rest"] if isinstance(data["rest"], dict) else {}
     return {key: value for key, value in data.items() if value and key != "rest"} | rest
 
 
-def _facts(request: Json) -> list[str]:
-    """What a folded request does with marks and kept values."""
+def _summarize_request(request: Json) -> list[str]:
+    """Returns short phrases for a folded request, such as which values it sends and keeps."""
     sent = {key: value for key, value in request.items() if key in (*METHODS, "headers", *BODIES)}
     fields = fields_of(request.get("json") or request.get("form") or request.get("multipart"))
     carrier = next((f" in {path}" for path, text in fields.items() if "{mark}" in text), "")

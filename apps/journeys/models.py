@@ -46,11 +46,11 @@ class Journey(models.Model):
 
     @property
     def problem(self) -> str:
-        """Why it can't be sent, or "". A deleted service stays in `services`, marked and without a key."""
+        """Returns why the journey can't be sent, or "". A deleted service stays in `services` without a key."""
         return next((deleted.describe(name) for name, key in self.services.items() if key is None), "")
 
     @property
     def next_login_at(self) -> datetime | None:
-        """When monitoring tries again, if the login of the last pass was refused."""
+        """Returns when monitoring tries again, if the login of the last pass was refused."""
         until = (self.refusal or {}).get("until")
         return datetime.fromisoformat(until) if until else None

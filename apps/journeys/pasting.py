@@ -16,26 +16,26 @@ from engine.target import Target as EngineTarget
 MAX_OFFERED = 2000  # requests
 
 
-def read(source: str | bytes, target: Target) -> Paste:
-    """Raises BadInput."""
-    paste = proposal.for_service(journeys.read(source), target.to_engine(), _others(target))
+def read_paste(source: str | bytes, target: Target) -> Paste:
+    """Parses curl commands or a file into requests for this service. Raises BadInput."""
+    paste = proposal.for_service(journeys.read(source), target.to_engine(), _other_services(target))
     if len(paste.calls) > MAX_OFFERED:
         paste.note("", f"Only the first {MAX_OFFERED:,} of {len(paste.calls):,} requests are listed.")
     return replace(paste, calls=paste.calls[:MAX_OFFERED])
 
 
-def fetch(target: Target) -> Paste:
-    """The operations of the service's OpenAPI document. Raises an EngineError where none is found."""
+def fetch_openapi(target: Target) -> Paste:
+    """Returns the operations of the service's OpenAPI document. Raises EngineError if none is found."""
     return asyncio.run(finding.operations_of(target.to_engine()))
 
 
 def is_preselected(call: Call, paste: Paste) -> bool:
-    """Who pastes a command has chosen it. Of a recording, what changes data waits for a person's choice."""
+    """Returns True for pasted curl commands, and for a recording's requests that change no data."""
     return paste.kind == "curl" or (paste.kind != "openapi" and not call.changes_data)
 
 
-def lean(call: Call) -> Call:
-    """Without the values of the headers that a journey never sends, so that a page can hold many calls."""
+def without_client_headers(call: Call) -> Call:
+    """Empties the headers that a journey never sends, so that a page can hold many calls."""
     needed = ("origin", "referer", "accept-language")
     headers = {
         name: "" if OF_THE_CLIENT.fullmatch(name) and name.lower() not in needed else text
@@ -44,15 +44,15 @@ def lean(call: Call) -> Call:
     return replace(call, headers=headers)
 
 
-def shown(call: Call) -> str:
-    """The path for a list of requests."""
+def display_path(call: Call) -> str:
+    """Returns the call's path as a list of requests shows it, with secrets masked."""
     path = call.masked(call.path if call.origin else call.path.partition("?")[0])
     return path.replace("{{", "{").replace("}}", "}")
 
 
 def propose(paste: Paste, target: Target) -> Proposal:
-    """With a name that the service does not have yet."""
-    proposed = proposal.propose(paste, target.to_engine(), _others(target))
+    """Returns a proposed journey for the paste, under a name that the service does not have yet."""
+    proposed = proposal.propose(paste, target.to_engine(), _other_services(target))
     taken, name = (
         set(Journey.objects.filter(target=target).values_list("name", flat=True)),
         proposed.document["name"],
@@ -61,5 +61,5 @@ def propose(paste: Paste, target: Target) -> Proposal:
     return replace(proposed, document=proposed.document | {"name": free})
 
 
-def _others(target: Target) -> list[EngineTarget]:
+def _other_services(target: Target) -> list[EngineTarget]:
     return [other.to_engine() for other in complete().exclude(pk=target.pk)]

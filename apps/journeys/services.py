@@ -54,15 +54,15 @@ class Checked(NamedTuple):
     others: list[Target]
 
     def document(self) -> Json:
-        return self.definition.to_dict() | _monitoring(self.every)
+        return self.definition.to_dict() | _monitor_entry(self.every)
 
 
 def check(data: object, target: Target, by: By, lines: Lines | None = None) -> Checked:
-    """Raises BadInput with all problems. One is what `by` may not have chaosboard do with its own rights."""
+    """Validates a journey, and that `by` may have chaosboard send it. Raises BadInput with all problems."""
     if not isinstance(data, Mapping):
         raise BadInput([Problem("", "Write a journey as a mapping with name and steps.")])
     check_size(data)
-    every, problems = _interval(data.get(MONITOR))
+    every, problems = _parse_interval(data.get(MONITOR))
     try:
         definition = journeys.read({key: value for key, value in data.items() if key != MONITOR}, lines)
     except BadInput as error:
@@ -73,13 +73,13 @@ def check(data: object, target: Target, by: By, lines: Lines | None = None) -> C
         )
     definition = replace(definition, service="")
     others = all_named(definition.services, target.environment.name)
-    problems += _unknown(definition, {other.name for other in others})
+    problems += _unknown_service_problems(definition, {other.name for other in others})
     if problems := problems + rights.problems(definition.privileges(), by):
         raise BadInput(Problem(p.where, p.message, line_of(lines or {}, p.where)) for p in problems)
     return Checked(definition, every, others)
 
 
-def _interval(value: object) -> tuple[float | None, list[Problem]]:
+def _parse_interval(value: object) -> tuple[float | None, list[Problem]]:
     if value in (None, "", False):
         return None, []
     try:
@@ -91,11 +91,11 @@ def _interval(value: object) -> tuple[float | None, list[Problem]]:
     return seconds, []
 
 
-def _monitoring(every: float | None) -> Json:
+def _monitor_entry(every: float | None) -> Json:
     return {MONITOR: units.show(every, "duration")} if every else {}
 
 
-def _unknown(definition: Definition, known: set[str]) -> list[Problem]:
+def _unknown_service_problems(definition: Definition, known: set[str]) -> list[Problem]:
     parts: dict[str, Sequence[Request | Effect]] = {
         "setup": definition.setup,
         "steps": definition.steps,
@@ -142,7 +142,7 @@ def save(
         with transaction.atomic():
             row.save()
             refuse_namesakes()
-            _announce(target)
+            _announce_change(target)
     except IntegrityError:
         raise BadInput(
             [Problem("name", f"Journey “{row.name}” already exists. Choose another name.")]
@@ -151,7 +151,7 @@ def save(
 
 
 def _forget_results(row: Journey) -> None:
-    """Once the row is saved, the monitor sends a pass at once."""
+    """Clears the journey's monitoring results, so that the monitor sends a pass as soon as it is saved."""
     row.checked_at, row.failures, row.error, row.refusal, row.reset_at = None, 0, "", None, timezone.now()
 
 
@@ -176,18 +176,18 @@ def save_all(target: Target, listed: Sequence[Json], by: By, only: bool) -> None
 @transaction.atomic
 def delete(row: Journey) -> str:
     row.delete()
-    _announce(row.target)
+    _announce_change(row.target)
     return f"Journey {row.name} deleted."
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def mark_deleted(service: Target) -> None:
     """Marks the service in the journeys that use it, just before it is deleted."""
-    for row, name in _users_of(service):
+    for row, name in _journeys_using(service):
         _replace_name(row, service, deleted.mark(name), None)
         _forget_results(row)
         row.save()
-        _announce(row.target)
+        _announce_change(row.target)
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
@@ -196,13 +196,13 @@ def follow_rename(change: Change) -> None:
     if change.name == change.former_name:
         return
     for service in Target.objects.filter(pk=change.key):
-        for row, name in _users_of(service):
+        for row, name in _journeys_using(service):
             if service.pk not in (row.services.get(name), row.services.get(service.name)):
                 _replace_name(row, service, name, service.pk)
                 row.save(update_fields=["document", "services"])
 
 
-def _users_of(service: Target) -> Iterator[tuple[Journey, str]]:
+def _journeys_using(service: Target) -> Iterator[tuple[Journey, str]]:
     """Yields the journeys of other services that use this one, each with the name that its team may see."""
     for row in Journey.objects.exclude(target=service).select_related("target"):
         if service.pk in row.services.values():
@@ -214,46 +214,47 @@ def _replace_name(row: Journey, service: Target, name: str, key: int | None) -> 
     row.services = {old: other for old, other in row.services.items() if other != service.pk} | {name: key}
 
 
-def _announce(target: Target) -> None:
+def _announce_change(target: Target) -> None:
     tell_monitor(target)
     for follow in ON_CHANGE:
         follow(target)
 
 
 def tell_monitor(target: Target) -> None:
+    """Touches the service's `updated_at`, which makes the monitor reload it."""
     target.save(update_fields=["updated_at"])
 
 
 def documents(rows: Iterable[Journey]) -> list[Json]:
-    """As `save` takes them. The services that they name have their present names, or neutral ones."""
+    """Returns the journeys as `save` takes them, with present or neutral names for their services."""
     rows = list(rows)
     keys = {key for row in rows for key in row.services.values() if key}
     with all_that_is_seen():
         seen = dict(Target.objects.filter(pk__in=keys).values_list("pk", "name")) if keys else {}
     names = {key: seen.get(key, neutral(key)) for key in keys}
-    return [_with_names(row, names) | _monitoring(row.every) for row in rows]
+    return [_with_names(row, names) | _monitor_entry(row.every) for row in rows]
 
 
 def _with_names(row: Journey, names: Mapping[int, str]) -> Json:
     """Returns the stored document, in which the services with these keys have these names."""
 
-    def renamed(part: Json) -> Json:
+    def with_new_name(part: Json) -> Json:
         key = row.services.get(part.get("service"))
         return part | {"service": names[key]} if key in names else part
 
     document: Json = row.document
     return document | {
-        name: list(map(renamed, parts)) for name, parts in document.items() if isinstance(parts, list)
+        name: list(map(with_new_name, parts)) for name, parts in document.items() if isinstance(parts, list)
     }
 
 
 def definition_of(document: Json) -> Definition:
-    """Of one that `documents` returned."""
+    """Parses a stored journey's document, without its monitoring interval."""
     return journeys.read({key: value for key, value in document.items() if key != MONITOR})
 
 
 def with_journeys(services: Iterable[EngineTarget]) -> list[EngineTarget]:
-    """The same services, each with the journeys that are stored with it."""
+    """Returns the same services, each with the journeys that are stored with it."""
     services = list(services)
     rows = list(
         Journey.objects.filter(target__name__in=[s.name for s in services]).select_related(
@@ -273,8 +274,8 @@ def try_once(checked: Checked, target: Target, *, by: By | None = None) -> trial
     services = [service.to_engine() for service in (target, *checked.others)]
     extras.install(service.kind for service in services)
     logging = _logs.services_to_read(checked.definition, target, by)
-    with calls.watching(target), suppress(TimeoutError):
-        with _logs.watching(logging, checked.definition, target) as errors:
+    with calls.record_calls(target), suppress(TimeoutError):
+        with _logs.collect_log_errors(logging, checked.definition, target) as errors:
             tried = asyncio.run(asyncio.wait_for(trial.perform(checked.definition, services), MAX_TRY))
         if tried.ok:
             _end_pause(checked.definition, target)
@@ -283,7 +284,7 @@ def try_once(checked: Checked, target: Target, *, by: By | None = None) -> trial
 
 
 def _end_pause(working: Definition, target: Target) -> None:
-    """The monitor need not wait any longer with a login that has just worked."""
+    """Lets the monitor try a refused login again at once, since it has just worked."""
     for row in target.journeys.filter(name=working.name, refusal__isnull=False):
         if definition_of(documents([row])[0]) == working:
             _forget_results(row)
@@ -296,10 +297,14 @@ def prove(checked: Checked, target: Target, *, is_proposed: bool = False, by: By
     from engine.journeys.recording import replay  # too slow for the start of every command
 
     service, document = target.to_engine(), checked.definition.to_dict()
-    others = [row.to_engine() for row in dict.fromkeys([*checked.others, *_stores(target)]) if row != target]
+    others = [
+        row.to_engine()
+        for row in dict.fromkeys([*checked.others, *_stores_to_search(target)])
+        if row != target
+    ]
     extras.install(other.kind for other in others)
     proof = None
-    with calls.watching(target), suppress(TimeoutError):
+    with calls.record_calls(target), suppress(TimeoutError):
         proving = replay.prove_document(document, service, others, is_proposed=is_proposed)
         proof = asyncio.run(asyncio.wait_for(proving, MAX_PROOF))
     if proof is None:
@@ -307,7 +312,7 @@ def prove(checked: Checked, target: Target, *, is_proposed: bool = False, by: By
     *earlier, last = proof.trials
     if last.ok or last.effects:  # its requests succeeded
         last = replace(last, log_errors=logged_errors(proof.document, target, by))
-    return replace(proof, document=proof.document | _monitoring(checked.every), trials=(*earlier, last))
+    return replace(proof, document=proof.document | _monitor_entry(checked.every), trials=(*earlier, last))
 
 
 def logged_errors(document: Json, target: Target, by: By | None) -> tuple[str, ...]:
@@ -316,14 +321,14 @@ def logged_errors(document: Json, target: Target, by: By | None) -> tuple[str, .
     if not (logging := _logs.services_to_read(journey, target, by)):
         return ()
     services = [row.to_engine() for row in (target, *all_named(journey.services, target.environment.name))]
-    with _logs.watching(logging, journey, target) as errors:
+    with _logs.collect_log_errors(logging, journey, target) as errors:
         call_traffic.send(services[0], [journey], services, writes=True)
     return tuple(errors)
 
 
-def _stores(target: Target) -> list[Target]:
-    """Those that the service or its workers need, or else those of its environment. Only such as the caller may change."""
-    stores = [row for row in complete() if kinds.of(row.kind).stores]
+def _stores_to_search(target: Target) -> list[Target]:
+    """Returns the editable stores that the service or its workers need, or else those of its environment."""
+    stores = [row for row in complete() if kinds.facts_of(row.kind).stores]
     needed = with_workers(target)[1:]
     near = [row for row in stores if row in needed] or [
         r for r in stores if r.environment == target.environment

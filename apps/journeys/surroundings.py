@@ -12,7 +12,7 @@ from engine.target import Target
 
 
 class Surroundings(NamedTuple):
-    """`others` are not watched: dependents with journeys, and what journeys and faults name."""
+    """A run's services. `others` are not watched: dependents with journeys, and what journeys and faults name."""
 
     target: Target
     watched: list[Target]
@@ -23,15 +23,17 @@ class Surroundings(NamedTuple):
         return [service.name for service in (*self.watched, *self.others)]
 
     def privileges(self) -> list[Privilege]:
-        """Those of the stored journeys."""
+        """Returns the privileges that the stored journeys of all these services need."""
         stored = (
-            j for service in (self.target, *self.watched, *self.others) for j in journeys.of_service(service)
+            j
+            for service in (self.target, *self.watched, *self.others)
+            for j in journeys.stored_journeys_of(service)
         )
         return [privilege for journey in stored for privilege in journey.privileges()]
 
 
-def of_run(experiment: Experiment, target: Target, row: Row) -> Surroundings:
-    """Raises BadInput where a watched service is unknown."""
+def services_for_run(experiment: Experiment, target: Target, row: Row) -> Surroundings:
+    """Returns the services that a run needs, with their journeys. Raises BadInput for an unknown watched one."""
     watched = watched_by(experiment, row)
     known = {target.name, *(service.name for service in watched)}
     further = [other.to_engine() for other in dependents(row) if other.name not in known]
@@ -39,9 +41,13 @@ def of_run(experiment: Experiment, target: Target, row: Row) -> Surroundings:
     watched, further = found[: len(watched)], found[len(watched) :]
     if not any(service.journeys for service in further):  # else all, since they connect those with the target
         further = []
-    stored = [journey for service in (target, *watched, *further) for journey in journeys.of_service(service)]
+    stored = [
+        journey
+        for service in (target, *watched, *further)
+        for journey in journeys.stored_journeys_of(service)
+    ]
     named = {
-        *destinations.services(experiment),
+        *destinations.called_services(experiment),
         *(name for j in (*experiment.journeys, *stored) for name in j.services),
     }
     if experiment.workload and experiment.workload[1].connects_as_application:  # such as through Sentinels

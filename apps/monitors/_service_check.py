@@ -38,9 +38,9 @@ class ServiceCheck:
 
     @property
     def states(self) -> dict[str, State]:
-        states = {node["name"]: _state(node) for node in self.nodes}
+        states = {node["name"]: _node_state(node) for node in self.nodes}
         if self.entry:
-            states[ENTRY] = _state(self.entry)
+            states[ENTRY] = _node_state(self.entry)
         if self.journeys:
             states[JOURNEYS] = State.TIMEOUT if self.journeys_time_out else State.ERRORS
         return states | {problem.part: State.ERRORS for problem in self.problems}
@@ -56,14 +56,14 @@ class ServiceCheck:
 
     @property
     def errors_of_clients(self) -> list[str]:
-        """What fails for clients, however well the nodes are: the entry address, and journeys."""
+        """Returns the errors of the entry address and the journeys, which clients see even if all nodes are up."""
         error = "" if ENTRY in self.excused else results.error_of(self.entry)
         journeys = [] if JOURNEYS in self.excused else list(self.journeys)
         return [f"{ENTRY}: {error}", *journeys] if error else journeys
 
     @property
     def own_problems(self) -> list[Problem]:
-        """Those that no run explains."""
+        """Returns the problems that no run explains."""
         return [problem for problem in self.problems if problem.part not in self.excused]
 
     @property
@@ -91,11 +91,11 @@ class ServiceCheck:
 
     @cached_property
     def bins(self) -> list[str]:
-        """Those of `Bucket.latencies` that count the response times of the nodes."""
+        """Returns the keys of `Bucket.latencies` that count the nodes' response times."""
         return [str(Bucket.bin_of(took)) for node in self.nodes if (took := node.get("took")) is not None]
 
 
-def _state(node: NodeCheck) -> State:
+def _node_state(node: NodeCheck) -> State:
     if node["health"] == Health.UP:
         return State.SLOW if (node.get("took") or 0) > SLOW else State.UP
     if node["health"] == Health.FAILING:

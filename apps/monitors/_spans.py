@@ -14,7 +14,10 @@ RETENTION = {Bucket.Span.MINUTE: timedelta(days=2), Bucket.Span.HOUR: timedelta(
 
 
 def _seconds_of(column: str, checks: Combinable) -> Expression:
-    """A bucket of an earlier release has only counts, so each of its checks gets an equal share of its time."""
+    """Returns an SQL expression for the column's seconds, estimated from the `checks` in old buckets.
+
+    A bucket of an earlier release has only counts, so each of its checks gets an equal share of its time.
+    """
     all_checks = NullIf(F("up") + F("part") + F("failing") + F("down") + F("hurt"), 0)
     each = Greatest(F("seconds") / all_checks, MIN_INTERVAL, output_field=FloatField())
     return Coalesce(column, each * checks, 0.0, output_field=FloatField())
@@ -26,8 +29,8 @@ TIMES = {
 }
 
 
-def between(span: int, after: datetime, until: datetime) -> Q:
-    """The buckets that begin after one moment, up to another. Each start is named, so that the index finds a service."""
+def buckets_between(span: int, after: datetime, until: datetime) -> Q:
+    """Returns a filter for the buckets that begin in this time. It lists each start, to use the index."""
     seconds = range(int(floor(after, span).timestamp()) + span, int(until.timestamp()) + 1, span)
     # Connections are in UTC. Django would take longer to prepare a year of times than the database takes to find them.
     starts = [time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(second)) for second in seconds]
@@ -35,5 +38,5 @@ def between(span: int, after: datetime, until: datetime) -> Q:
 
 
 def floor(moment: datetime, span: int) -> datetime:
-    """The start of the `span` seconds that contain `moment`, counted in UTC."""
+    """Returns the start of the `span` seconds that contain `moment`, counted in UTC."""
     return datetime.fromtimestamp(moment.timestamp() // span * span, moment.tzinfo)

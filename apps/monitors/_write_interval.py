@@ -12,5 +12,5 @@ MAX_WRITE_INTERVAL = timedelta(minutes=3)
 
 
 def write_interval(services: int) -> timedelta:
-    """How long checks that change nothing wait for the database."""
+    """Returns how long checks that change nothing wait before they are written to the database."""
     return max(WRITE_INTERVAL, min(WRITE_INTERVAL_EACH * services, MAX_WRITE_INTERVAL))

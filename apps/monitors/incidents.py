@@ -102,7 +102,7 @@ class _Changes:
                 self._redrawn[incident.pk] = incident
 
     def tell(self, incident: Incident, name: str, what: str, news: str = "") -> None:
-        self._messages.append(messages.about(incident, name, what, news))
+        self._messages.append(messages.build_message(incident, name, what, news))
 
     def save(self) -> None:
         """Those that ended before the new ones, since a service has one open incident at most."""
@@ -110,11 +110,11 @@ class _Changes:
         rows.update(
             Incident, ("nodes", "checks"), [(i.nodes, i.checks, i.pk) for i in self._redrawn.values()]
         )
-        dependents.begin(new := [i for i in self.incidents if not i.pk])
+        dependents.start_counting(new := [i for i in self.incidents if not i.pk])
         Incident.objects.bulk_create(new)
         IncidentEvent.objects.bulk_create(self._events)
-        groups.leave(self.regrouped)
-        groups.join([*new, *self.regrouped])
+        groups.ungroup(self.regrouped)
+        groups.group_incidents([*new, *self.regrouped])
         messages.send(self._messages, has_links=not self.deleted)
 
 
@@ -147,7 +147,7 @@ def update(checks: Sequence[ServiceCheck], targets: Mapping[int, Thresholds]) ->
     if mains := {one.part_of_id for one in ongoing.values() if one.part_of_id and not one.hurt}:
         _release(mains, timezone.now() - groups.GRACE)
     failed = (check for check in checks if check.status_of_checks in OUTAGES)
-    dependents.count((check.target, check.at, check.only_timed_out) for check in failed)
+    dependents.count_failed_checks((check.target, check.at, check.only_timed_out) for check in failed)
     rows.upsert(Watch, ("target",), WATCHED, [(key, *watched(watch)) for key, watch in watches.items()])
     return {key for key, watch in watches.items() if watch.against}
 
@@ -167,7 +167,7 @@ def _leave_out_gap(watch: _Watch, incident: Incident | None, check: ServiceCheck
 def _release(mains: Collection[int], ended_before: datetime) -> None:
     """A part that outlasts its main incident has a cause of its own, and alerts."""
     changes = _Changes(())
-    changes.regrouped = groups.outlasting(mains, ended_before)
+    changes.regrouped = groups.outlasting_parts(mains, ended_before)
     for part in changes.regrouped:
         changes.log(part, timezone.now(), Kind.CHANGED, f"Continues after incident {part.part_of_id} ended")
         changes.tell(part, part.target.name, f"still {part.condition}")

@@ -58,7 +58,7 @@ class _Details:
 
 
 class Results:
-    """The database side. `take` is called by the event loop, all else by one thread."""
+    """Stores the results of monitored journeys. The event loop calls `take`, and one thread all else."""
 
     def __init__(self) -> None:
         self.monitored: dict[int, Monitored] = {}  # by the keys of the journeys
@@ -95,9 +95,10 @@ class Results:
                 row.reset_at,
             )
         self._find_failing()
-        logins.warn()
+        logins.warn_of_refused_logins()
 
     def take(self, key: int, error: str) -> None:
+        """Queues the result of a pass for `store`. `error` is "" after a good pass."""
         self._taken.append((key, timezone.now(), error, self.details.latest.pop(key, None)))
 
     def store(self) -> None:
@@ -107,7 +108,7 @@ class Results:
                 self._store(row, at, error[:300], result or _Result(True, None, row.reset_at))
 
     def _store(self, row: Journey, at: datetime, error: str, result: _Result) -> None:
-        """Drops the result if the journey was edited meanwhile: a new password must not inherit the pause."""
+        """Stores one result, unless the journey was edited meanwhile: a new password must not inherit the pause."""
         failures = row.failures + 1 if error and result.is_made else 0
         refusal = result.refusal._asdict() if result.refusal else None
         unedited = Journey.objects.filter(pk=row.pk, reset_at=result.reset_at)
@@ -118,7 +119,7 @@ class Results:
                 self.unproven.get(row.target_id, set()).discard(row.pk)
             self._find_failing()
             if has_changed:
-                logins.warn()
+                logins.warn_of_refused_logins()
 
     def _find_failing(self) -> None:
         self.failing, self.failed_at, self.timed_out = {}, {}, {}
@@ -133,13 +134,14 @@ class Results:
 
 
 class Passes:
-    """Performs them inside a running loop. `report` takes the key of a journey and its error, "" after a good pass."""
+    """Sends the monitored journeys in a running loop. `report` gets a journey's key and its error, or ""."""
 
     def __init__(self, report: Callable[[int, str], None], details: _Details | None = None) -> None:
         self._report, self._details = report, details or _Details()
         self._running: dict[int, tuple[Monitored, asyncio.Task[None]]] = {}
 
     def watch(self, journeys: Mapping[int, Monitored]) -> None:
+        """Starts a task for each new or changed journey, and cancels the tasks of the others."""
         for key, (monitored, task) in list(self._running.items()):
             if journeys.get(key) != monitored:
                 task.cancel()
@@ -148,7 +150,7 @@ class Passes:
             self._running[key] = journeys[key], asyncio.create_task(self._repeat(key, journeys[key]))
 
     async def _repeat(self, key: int, journey: Monitored) -> None:
-        """A restart of the monitor sends no extra pass, since a pass may change data."""
+        """Sends the journey at its interval, forever. A restart sends no extra pass, as one may change data."""
         session = logins.Session(
             journey.definition, journey.services, journey.every, journey.refusal, self._details.secrets.append
         )

@@ -96,7 +96,7 @@ class Recorder:
         """The services that are checked each second. Read it between two calls of `exchange`."""
         now = self._heartbeats.problems
         beats = {key for key in now.keys() | self._beats.keys() if now.get(key) != self._beats.get(key)}
-        return self.unsettled | self._suspects | beats | self._attribution.recovering(timezone.now())
+        return self.unsettled | self._suspects | beats | self._attribution.recovering_services(timezone.now())
 
     def _permit_reading(self, service: EngineTarget, node: EngineNode) -> None:
         if self._guard:
@@ -234,10 +234,12 @@ class Recorder:
         if not check.changes or check.changes[-1][1] != check.states:
             self._changes[key] = (*check.changes, (check.at.timestamp(), check.states))[-RECENT_CHANGES:]
             check = replace(check, changes=self._changes[key])
-        if doubt := self._doubts.of(check):
+        if doubt := self._doubts.explain_timeouts(check):
             check = replace(check, doubt=doubt)
         self.sampler.take(check)
-        check = self._attribution.attributed(check, self._services[key][0], self.journeys.failed_at.get(key))
+        check = self._attribution.attribute_check(
+            check, self._services[key][0], self.journeys.failed_at.get(key)
+        )
         return replace(check, role_change=change) if (change := self._clusters.change(check)) else check
 
     def _watched(self, holds: bool, others: list[str]) -> dict[int, Settings]:

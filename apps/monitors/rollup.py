@@ -14,7 +14,7 @@ from apps import rows
 from apps.monitors import attribution, charts, incidents
 from apps.monitors._spans import RETENTION as RETENTION
 from apps.monitors._spans import TIMES
-from apps.monitors._spans import between as between
+from apps.monitors._spans import buckets_between as buckets_between
 from apps.monitors._spans import floor as floor
 from apps.monitors.incidents import ServiceCheck
 from apps.monitors.models import OUTAGES, Bucket, Incident, NodeBucket, RoleChange
@@ -135,7 +135,7 @@ def delete_with_service(target: Target) -> None:
         times = of_span.values_list("start", flat=True)
         if (first := times.order_by("start").first()) and (last := times.order_by("start").last()):
             are_few = last - first < 2 * RETENTION[span]  # a clock that has jumped leaves too many to name
-            named = between(span, first - timedelta(seconds=span), last) if are_few else Q()
+            named = buckets_between(span, first - timedelta(seconds=span), last) if are_few else Q()
             of_span.filter(named, target=target).delete()
 
 

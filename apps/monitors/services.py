@@ -17,7 +17,7 @@ def set_paused(target: Target, paused: bool) -> None:
     if paused:
         target.nodes.update(up=None, failing=False, leads=None, seen_at=None, answer="")
         Target.objects.filter(pk=target.pk).update(problem="")
-        clusters.forget(target)
+        clusters.forget_roles(target)
         incidents.end(target)
 
 

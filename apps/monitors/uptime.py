@@ -14,7 +14,7 @@ from django.utils import timezone
 
 from apps.monitors._spans import TIMES
 from apps.monitors.models import Bucket, PastDays
-from apps.monitors.rollup import between, floor
+from apps.monitors.rollup import buckets_between, floor
 from apps.rows import upsert
 from apps.targets.models import Target
 
@@ -118,7 +118,9 @@ def strips(keys: Collection[int], now: datetime) -> dict[int, list[str]]:
     minute = Cast(Substr(Cast("start", TextField()), len("YYYY-MM-DD hh:") + 1, 2), IntegerField())
     bar = (minute + 60 - first.minute) % 60 / (60 // BARS)
     worst = Case(*(When(**{f"{s}__gt": 0}, then=STATES.index(s)) for s in reversed(STATES[1:])), default=0)
-    minutes = Bucket.objects.filter(between(Bucket.Span.MINUTE, first - width / 2, now), target__in=keys)
+    minutes = Bucket.objects.filter(
+        buckets_between(Bucket.Span.MINUTE, first - width / 2, now), target__in=keys
+    )
     found = {key: ["none"] * BARS for key in keys}
     for key, i, state in minutes.order_by().values_list("target", bar).annotate(state=Max(worst)):
         found[key][i] = STATES[state]
@@ -172,7 +174,7 @@ def _past_days(keys: list[int], days: list[str]) -> dict[int, DaySums]:
 
 def _sums_by_day(keys: list[int], first: datetime, last: datetime) -> dict[int, DaySums]:
     """Sums the hours that begin from `first` to `last`, by service and day."""
-    hours = Bucket.objects.filter(between(Bucket.Span.HOUR, first - HOUR, last), target__in=keys)
+    hours = Bucket.objects.filter(buckets_between(Bucket.Span.HOUR, first - HOUR, last), target__in=keys)
     # Django's connections are in UTC. For TruncDate, SQLite would call Python with each row.
     by_day = hours.order_by().values_list("target", Cast("start", DateField()))
     found: dict[int, DaySums] = {key: {} for key in keys}
@@ -197,8 +199,8 @@ def _duration(seconds: float) -> str:
 
 def _sums(keys: list[int], now: datetime) -> dict[tuple[int, int], _Sums]:
     """Of the last hour, day and month; by target and number of whole days."""
-    hour = between(Bucket.Span.MINUTE, now - HOUR, now) & Q(target__in=keys)
-    month = between(Bucket.Span.HOUR, now - MONTH, now) & Q(target__in=keys)
+    hour = buckets_between(Bucket.Span.MINUTE, now - HOUR, now) & Q(target__in=keys)
+    month = buckets_between(Bucket.Span.HOUR, now - MONTH, now) & Q(target__in=keys)
     sums = _summed(_last_day(keys, now), DAY).union(_summed(hour, HOUR), _summed(month, MONTH), all=True)
     return {(row["target"], row["days"]): row for row in sums}
 
@@ -206,8 +208,8 @@ def _sums(keys: list[int], now: datetime) -> dict[tuple[int, int], _Sums]:
 def _last_day(keys: list[int], now: datetime) -> Q:
     """Its buckets: minutes until its first whole hour, then hours."""
     first_hour = floor(now - DAY, 3600) + HOUR
-    minutes = between(Bucket.Span.MINUTE, now - DAY, first_hour - timedelta(minutes=1))
-    hours = between(Bucket.Span.HOUR, first_hour - HOUR, now)
+    minutes = buckets_between(Bucket.Span.MINUTE, now - DAY, first_hour - timedelta(minutes=1))
+    hours = buckets_between(Bucket.Span.HOUR, first_hour - HOUR, now)
     return minutes & Q(target__in=keys) | hours & Q(target__in=keys)
 
 

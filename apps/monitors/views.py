@@ -36,12 +36,12 @@ def change(request: HttpRequest, pk: int) -> HttpResponse:
 def incident_list(request: HttpRequest) -> HttpResponse:
     cause = asked if (asked := request.GET.get("cause", "")) in story.TABS else "real"
     condition = story.TABS[cause]
-    rows = Incident.objects.filter(condition) if request.GET.get("q") else story.mains(condition)
+    rows = Incident.objects.filter(condition) if request.GET.get("q") else story.main_incidents(condition)
     open_parts = Incident.objects.filter(part_of=OuterRef("pk"), ended_at=None)
     rows = rows.select_related("target").defer("logs").alias(is_open=Q(ended_at=None) | Exists(open_parts))
     open_first = rows.order_by("-is_open", "-began_at", "-pk")
     listing = paging.listing(open_first, request.GET, "target__name", "answer", keep=("cause",))
-    counts = {tab: story.mains(condition).count() for tab, condition in story.TABS.items()}
+    counts = {tab: story.main_incidents(condition).count() for tab, condition in story.TABS.items()}
     context = {
         "listing": listing,
         "summaries": story.summaries(listing.rows),
@@ -71,4 +71,4 @@ def answer(request: HttpRequest, pk: int) -> HttpResponse:
 @require_safe
 def response_times(request: HttpRequest, pk: int) -> HttpResponse:
     """All charts of a service's page."""
-    return chart_views.of_service(request, get_object_or_404(Target, pk=pk))
+    return chart_views.show_service_charts(request, get_object_or_404(Target, pk=pk))

@@ -12,7 +12,7 @@ INCIDENTS: dict[int, str] = {
 }
 
 
-def subscribed(
+def subscribed_routes(
     about: About, severity: int, target: int | None, team: int | None, is_change: bool
 ) -> set[Route]:
     routes = Route._base_manager.filter(
@@ -29,10 +29,10 @@ def subscribed(
     }
 
 
-def of_schedule(
+def routes_of_schedule(
     about: About, trigger: str, team: int | None, others: set[Route], is_change: bool
 ) -> set[Route]:
-    """Skips a destination whose address already gets the message through one of the `others`."""
+    """Returns the destinations of the schedule behind `trigger`, without addresses that `others` have."""
     source, _, number = trigger.rpartition(" ")
     if not source.endswith("schedule") or not number.isdecimal():
         return set()

@@ -13,7 +13,7 @@ from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 from apps.notifications import mail
-from apps.notifications.message import board
+from apps.notifications.message import dashboard_url
 from engine import credentials
 from engine.errors import BadInput, Problem
 from engine.secrets import masked_everywhere
@@ -51,14 +51,14 @@ class _Sending:
 _sending: ContextVar[_Sending | None] = ContextVar("sending", default=None)
 
 
-def services(url: str) -> list[Any]:
-    """A `Webhook`, a `Mail`, or services of Apprise. Raises BadInput."""
+def parse_services(url: str) -> list[Any]:
+    """Parses a destination's URL into a `Webhook`, a `Mail`, or services of Apprise. Raises BadInput."""
     import apprise  # takes a while, and few processes need it
     from apprise.utils.parse import parse_urls
 
     _filter_logs()
     if url.startswith(credentials.REFERENCES):
-        raise _refused(OWN_HOST)
+        raise _bad_url(OWN_HOST)
     if re.match(r"mailto:(?!//).*@", url):
         return [Mail([str(mailbox) for mailbox in mail.mailboxes(url.removeprefix("mailto:"))])]
     try:
@@ -66,17 +66,17 @@ def services(url: str) -> list[Any]:
         parse: Callable[[str], object] = apprise.plugins.url_to_dict
         if parts.scheme in ("http", "https") and not parse(url):
             if not parts.hostname or re.search(r"\s", url):
-                raise _refused(UNKNOWN)
-            _permit(parts.hostname, parts.port or (443 if parts.scheme == "https" else 80))
+                raise _bad_url(UNKNOWN)
+            _refuse_forbidden_host(parts.hostname, parts.port or (443 if parts.scheme == "https" else 80))
             return [Webhook(url)]
     except ValueError:
-        raise _refused(UNKNOWN) from None
+        raise _bad_url(UNKNOWN) from None
     names_file = any(part in name.lower() for name, _ in parse_qsl(parts.query) for part in FILES)
     if names_file or LOCAL & {*re.findall(r"(?:^|[\s,])(\w+)://", url.lower())}:
-        raise _refused(OWN_HOST)
+        raise _bad_url(OWN_HOST)
     asset = apprise.AppriseAsset(
         app_id="chaosboard",
-        app_url=board(),
+        app_url=dashboard_url(),
         async_mode=False,
         secure_logging=True,
         service_timeout=0,  # after a timeout, Apprise would report a failure and still send
@@ -86,15 +86,15 @@ def services(url: str) -> list[Any]:
     for one in split(url) or [url]:
         service = mail.service_of(one, asset) if one.lower().startswith(mail.SCHEMES) else one
         if not service or not found.add(service):
-            raise _refused(UNKNOWN)
+            raise _bad_url(UNKNOWN)
     for service in found:
         if host := host_of(service):
-            _permit(host, service.port or (443 if service.secure else 80))
+            _refuse_forbidden_host(host, service.port or (443 if service.secure else 80))
     return list(found)
 
 
 def host_of(service: Any) -> str:
-    """The host that the URL names, or "" where a token may stand in its place."""
+    """Returns the host that the service's URL names, or "" if a token may stand in its place."""
     host = str(getattr(service, "smtp_host", None) or service.host or "")
     with_host = ["{host}" in template for template in service.templates]
     if any(with_host) and (all(with_host) or service.port or "." in host or ":" in host):
@@ -102,8 +102,8 @@ def host_of(service: Any) -> str:
     return ""
 
 
-def shown(service: Any) -> str:
-    """The scheme and the host. Any other part may be the secret, as the path of a webhook is."""
+def masked_url(service: Any) -> str:
+    """Returns only the scheme and host of the service's URL, since any other part may be its secret."""
     if isinstance(service, Mail):
         return f"mailto:{', '.join(service.recipients)}"
     if isinstance(service, Webhook):
@@ -115,8 +115,8 @@ def shown(service: Any) -> str:
 
 
 def without_secrets(answer: str, url: str, service: Any) -> str:
-    """Apprise repeats parts of the URL in its answers, also tokens that it takes for hosts."""
-    public = re.split(r"[:/]", shown(service).lower())
+    """Masks the parts of the URL in a text. Apprise repeats them, also tokens that it takes for hosts."""
+    public = re.split(r"[:/]", masked_url(service).lower())
     parts = {form for part in re.split(r"[/:@?,\s]|[?&][^=&]*=", url) for form in (part, unquote(part))}
     parts |= {value for _, value in parse_qsl(url.partition("?")[2])}
     return masked_everywhere(
@@ -125,7 +125,7 @@ def without_secrets(answer: str, url: str, service: Any) -> str:
 
 
 @contextmanager
-def guarded(url: str, service: Any) -> Iterator[list[str]]:
+def restrict_connections(url: str, service: Any) -> Iterator[list[str]]:
     """Refuses each connection that `reach` forbids, also after a redirect, and yields the reasons. Logs no secret."""
     _watch_sockets()
     sending = _Sending(url, service)
@@ -138,7 +138,10 @@ def guarded(url: str, service: Any) -> Iterator[list[str]]:
 
 @cache
 def _watch_sockets() -> None:
-    """Apprise has no hook for its connections, and its services open them through a dozen libraries."""
+    """Installs an audit hook that refuses forbidden connections while a message is sent.
+
+    Apprise has no hook for its connections, and its services open them through a dozen libraries.
+    """
 
     def check(event: str, arguments: tuple[Any, ...]) -> None:
         if event in ("socket.connect", "socket.sendto") and (sending := _sending.get()):
@@ -155,7 +158,7 @@ def _watch_sockets() -> None:
 
 @cache
 def _filter_logs() -> None:
-    """Apprise writes tokens into its warnings, and urllib3 writes paths into its debug lines."""
+    """Masks secrets in Apprise's log and silences urllib3's while sending, since both quote the URL."""
 
     def censor(record: logging.LogRecord) -> bool:
         if sending := _sending.get():
@@ -169,14 +172,14 @@ def _filter_logs() -> None:
         logging.getLogger(name).addFilter(lambda _: _sending.get() is None)
 
 
-def _permit(host: str, port: int) -> None:
+def _refuse_forbidden_host(host: str, port: int) -> None:
     try:
         reach.permit(host.strip("[]"), port)
     except reach.Forbidden as error:
-        raise _refused(str(error.strerror)) from None
+        raise _bad_url(str(error.strerror)) from None
     except UnicodeError:
-        raise _refused(UNKNOWN) from None
+        raise _bad_url(UNKNOWN) from None
 
 
-def _refused(why: str) -> BadInput:
+def _bad_url(why: str) -> BadInput:
     return BadInput([Problem("url", why)])

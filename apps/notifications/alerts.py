@@ -10,7 +10,7 @@ from django.utils import timezone
 
 from apps import sites
 from apps.notifications import sender
-from apps.notifications.attempts import MAX_SENDING, Attempt, renewed
+from apps.notifications.attempts import MAX_SENDING, Attempt, keep_claim
 from apps.notifications.models import Closing, Delivery, Notice, Route, Severity
 
 FIRST_RETRY = timedelta(seconds=10)  # doubles up to MAX_RETRY
@@ -26,7 +26,7 @@ def is_pager(route: Route) -> bool:
 
 
 def still_open() -> QuerySet[Delivery]:
-    """Messages to pagers about something that has an end, where that end was not sent."""
+    """Returns the messages to pagers that opened an alert whose end has not been sent."""
     ended = Delivery._base_manager.filter(
         route=OuterRef("route"), incident=OuterRef("incident"), resolved=True, state=Delivery.State.SENT
     )
@@ -35,8 +35,8 @@ def still_open() -> QuerySet[Delivery]:
     return found.select_related("route").distinct()
 
 
-def close(deliveries: Iterable[Delivery], at: datetime | None = None) -> None:
-    """Has the alerts of these messages resolved, at the URL that their routes have now."""
+def queue_closings(deliveries: Iterable[Delivery], at: datetime | None = None) -> None:
+    """Queues the resolution of these messages' alerts, at the URL that their routes have now."""
     deliveries = list(deliveries)
     if deliveries:
         keys = {(delivery.route.url, sender.alert_key(delivery)) for delivery in deliveries}
@@ -52,7 +52,7 @@ def resolve(subject: str, but: Collection[str] = ()) -> None:
     about = Q(key=subject) | Q(key__startswith=f"{subject} ")
     notices = Notice._base_manager.filter(PAGES, about).exclude(key__in=but)
     notices.filter(delivery=None).update(severity=Severity.INFO)  # which is resolved as soon as it is sent
-    close(still_open().filter(pk__in=notices.values("delivery")))
+    queue_closings(still_open().filter(pk__in=notices.values("delivery")))
 
 
 def due(now: datetime) -> QuerySet[Closing]:
@@ -62,18 +62,21 @@ def due(now: datetime) -> QuerySet[Closing]:
 def send_due(now: datetime) -> int:
     closings = list(due(now))
     for closing in closings:
-        send(closing, now)
+        send_closing(closing, now)
     return len(closings)
 
 
-def send(closing: Closing, now: datetime) -> None:
-    """Unless another worker does. The time of the next attempt is stored first, should this one never end."""
+def send_closing(closing: Closing, now: datetime) -> None:
+    """Resolves one alert at its pager, unless another worker is doing so. Retries with growing delays.
+
+    The time of the next attempt is stored first, in case this one never ends.
+    """
     row = Closing.objects.filter(pk=closing.pk)
     until = max(now, timezone.now()) + MAX_SENDING
     if not row.filter(attempts=closing.attempts).update(attempts=closing.attempts + 1, due_at=until):
         return
     attempt = Attempt()
-    with renewed(row):
+    with keep_claim(row):
         sent, answer = sender.close(closing.url, closing.key, attempt)
     if not sent:
         delay = min(FIRST_RETRY * 2 ** min(closing.attempts, 10), MAX_RETRY)

@@ -50,5 +50,5 @@ class About:
 
     @property
     def is_failure(self) -> bool:
-        """For a schedule: anything but a pass, so also a run that never started."""
+        """Returns whether a schedule counts this as a failure: anything but a pass, also a run that never started."""
         return self.event == Event.RUN_FAILED or self.verdict != Verdict.HELD

@@ -8,8 +8,10 @@ from apps.notifications.models import Notice
 OWN_LINES = 2  # of an incident's text: its first error and its cause
 
 
-def fold(main: int, parts: Collection[int], others: Callable[[int], str]) -> None:
-    """Call it in a transaction. `others` returns the line that names the rest of the group, for one incident.
+def fold_notices(main: int, parts: Collection[int], others: Callable[[int], str]) -> None:
+    """Merges the notices of an incident and its parts, so that each destination gets one message.
+
+    Call it in a transaction. `others` returns the line that names the rest of the group, for one incident.
 
     The message is that of the main incident. A part is told only if the destination does not get the main
     incident, or if the part is more severe than what was sent.
@@ -21,7 +23,7 @@ def fold(main: int, parts: Collection[int], others: Callable[[int], str]) -> Non
         of_main = [notice for notice in notices if notice.incident == main]
         of_parts = [notice for notice in notices if notice.incident != main]
         _raise_severity(of_main, of_parts)
-        dropped = _covered(of_parts, max((notice.severity for notice in of_main), default=0))
+        dropped = _redundant_notices(of_parts, max((notice.severity for notice in of_main), default=0))
         Notice._base_manager.filter(pk__in=dropped).delete()
         for notice in notices:
             if notice.incident and not notice.delivery_id and notice.pk not in dropped:
@@ -45,7 +47,7 @@ def _raise_severity(of_main: Sequence[Notice], of_parts: Sequence[Notice]) -> No
                 notice.title = f"{notice.title}, and {worst.title}"[:200]
 
 
-def _covered(of_parts: Sequence[Notice], severity_of_main: int) -> set[int]:
+def _redundant_notices(of_parts: Sequence[Notice], severity_of_main: int) -> set[int]:
     """Returns the keys of the waiting notices that add nothing. A part that has ended covers no open one."""
     ended = {notice.incident for notice in of_parts if notice.resolved}
     beginnings = [notice for notice in of_parts if not notice.resolved]

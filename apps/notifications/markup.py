@@ -16,7 +16,7 @@ BLOCK = re.compile(r"^(\d+(?=[.)](?:\s|$))|(?=[-+=]))")  # before the character 
 VERBATIM = {"json", "xml", "form", "mqtt", "amqp", "rsyslog", "mailto", "deltachat"}
 
 
-def _same(text: str) -> str:
+def _unchanged(text: str) -> str:
     return text
 
 
@@ -29,62 +29,62 @@ class Dialect:
     paragraph: str = "\n\n"
 
 
-def _unmentioned(line: str) -> str:
+def _break_mentions(line: str) -> str:
     return MENTION.sub(rf"\g<0>{BREAK}", line)
 
 
-def _chat(line: str) -> str:
-    return EMOJI.sub(f":{BREAK}", _unmentioned(line.strip()))
+def _escape_for_chat(line: str) -> str:
+    return EMOJI.sub(f":{BREAK}", _break_mentions(line.strip()))
 
 
-def _commonmark(line: str) -> str:
-    """`<` is an entity, since Mattermost and Teams look for their own tags before they read backslashes."""
-    line = re.sub(rf"[\\`*~\[\]|#$]|\{{(?=\{{)|{EDGE}", r"\\\g<0>", _chat(line))
+def _escape_commonmark(line: str) -> str:
+    """Escapes Markdown. `<` becomes an entity, since Mattermost and Teams look for their tags first."""
+    line = re.sub(rf"[\\`*~\[\]|#$]|\{{(?=\{{)|{EDGE}", r"\\\g<0>", _escape_for_chat(line))
     return BLOCK.sub(r"\1\\", html.escape(line, quote=False))
 
 
-def _discord(line: str) -> str:
-    return BLOCK.sub(r"\1\\", re.sub(rf"[\\`*~\[\]|#<>]|{EDGE}", r"\\\g<0>", _chat(line)))
+def _escape_discord(line: str) -> str:
+    return BLOCK.sub(r"\1\\", re.sub(rf"[\\`*~\[\]|#<>]|{EDGE}", r"\\\g<0>", _escape_for_chat(line)))
 
 
-def _code(line: str) -> str:
-    """For services without a backslash escape: a word with markup becomes inline code."""
+def _escape_as_code(line: str) -> str:
+    """Turns each word with markup into inline code, for services that have no backslash escape."""
 
-    def word(found: re.Match[str]) -> str:
+    def quote_word(found: re.Match[str]) -> str:
         marked = re.search(rf"[\\`*~\[\]<>|#$]|&#?\w+;|{EDGE}", found[0])
         return (
             "`{}`".format(found[0].replace("`", "\N{MODIFIER LETTER GRAVE ACCENT}")) if marked else found[0]
         )
 
-    return BLOCK.sub(rf"\1{BREAK}", re.sub(r"\S+", word, _chat(line)))
+    return BLOCK.sub(rf"\1{BREAK}", re.sub(r"\S+", quote_word, _escape_for_chat(line)))
 
 
-def _subject(line: str) -> str:
-    """A mail program would decode `=?utf-8?q?…?=`."""
+def _escape_subject(line: str) -> str:
+    """Breaks up `=?utf-8?q?…?=`, which a mail program would decode."""
     return re.sub(r"=(?=\?[\w-]+\?[bq]\?)", f"={BREAK}", line, flags=re.IGNORECASE)
 
 
-TEXT = Dialect("text", _unmentioned, _unmentioned)
-MAIL = Dialect("text", _same, _subject)
+TEXT = Dialect("text", _break_mentions, _break_mentions)
+MAIL = Dialect("text", _unchanged, _escape_subject)
 HTML = Dialect(
-    "html", lambda line: html.escape(_unmentioned(line), False), _unmentioned, "<br/>", "<br/><br/>"
+    "html", lambda line: html.escape(_break_mentions(line), False), _break_mentions, "<br/>", "<br/><br/>"
 )
-MARKDOWN = Dialect("markdown", _commonmark, _unmentioned, "  \n")
-CODE = Dialect("text", _code, _unmentioned)
-DISCORD = Dialect("text", _discord, _discord)
+MARKDOWN = Dialect("markdown", _escape_commonmark, _break_mentions, "  \n")
+CODE = Dialect("text", _escape_as_code, _break_mentions)
+DISCORD = Dialect("text", _escape_discord, _escape_discord)
 # These show markup whichever format Apprise names.
 DIALECTS = {
     "discord": DISCORD,
     "guilded": DISCORD,
     "fluxer": DISCORD,
-    "mmost": Dialect("text", _commonmark, _commonmark),
-    "workflow": Dialect("markdown", _commonmark, _commonmark, "\n\n"),  # Teams
+    "mmost": Dialect("text", _escape_commonmark, _escape_commonmark),
+    "workflow": Dialect("markdown", _escape_commonmark, _escape_commonmark, "\n\n"),  # Teams
     "rocket": CODE,
     "gchat": CODE,
     "zulip": CODE,
     "twist": CODE,
-    "ryver": replace(CODE, title=_code),
-    "nctalk": replace(CODE, title=_code),
+    "ryver": replace(CODE, title=_escape_as_code),
+    "nctalk": replace(CODE, title=_escape_as_code),
     "stoat": replace(MARKDOWN, format="text"),
     "schan": replace(MARKDOWN, format="text"),
     "humhub": replace(MARKDOWN, format="text"),
@@ -92,7 +92,7 @@ DIALECTS = {
 
 
 def dialect_of(service: Any) -> Dialect:
-    """For a service of Apprise: plain text where it takes that and the URL asks for nothing else."""
+    """Returns the markup for a service of Apprise: plain text if it takes that and the URL asks for no other."""
     from apprise import NotifyBase, NotifyFormat
 
     names = service.schemas()
@@ -100,7 +100,7 @@ def dialect_of(service: Any) -> Dialect:
         return DIALECTS[known.pop()]
     if names & VERBATIM:
         if service.resolve_format(None) == NotifyFormat.HTML:
-            return replace(HTML, escape=lambda line: html.escape(line, False), title=_subject)
+            return replace(HTML, escape=lambda line: html.escape(line, False), title=_escape_subject)
         return MAIL
     format = service.resolve_format(NotifyFormat.TEXT)
     if format != NotifyFormat.MARKDOWN:

@@ -25,8 +25,8 @@ class Paragraph:
     text: str
     link: str = ""
 
-    def written(self, dialect: Dialect) -> str:
-        lines = [dialect.escape(clean(line)) for line in self.text.splitlines()]
+    def render(self, dialect: Dialect) -> str:
+        lines = [dialect.escape(strip_control_characters(line)) for line in self.text.splitlines()]
         return dialect.newline.join(filter(None, [*lines, self.link]))
 
 
@@ -46,45 +46,57 @@ class Message:
     entries: Sequence[Entry]
 
     def text(self) -> str:
-        """The body for a service without a limit."""
-        return _written(next(self._versions()), PLAIN)
+        """Returns the whole body as plain text, for a service without a limit."""
+        return _render_paragraphs(next(self._ever_shorter_bodies()), PLAIN)
 
     def facts(self) -> Json:
-        """For programs. Of several entries, those of the most severe one; a result wins a tie."""
+        """Returns the webhook's JSON fields, from the most severe entry. One with a verdict wins a tie."""
         main = max(self.entries, key=lambda entry: (entry.severity, bool((entry.about or {}).get("verdict"))))
-        return {"service": None, **asdict(About()), **(main.about or {}), "link": main.link or board()}
+        return {
+            "service": None,
+            **asdict(About()),
+            **(main.about or {}),
+            "link": main.link or dashboard_url(),
+        }
 
-    def fitted(self, dialect: Dialect, fits: Callable[[str, str], bool], title_room: int) -> tuple[str, str]:
-        """The title and the longest body that `fits` with it. A title above `title_room` is in the body too."""
-        whole = clean(self.title)
-        title = next((t for t in map(dialect.title, _cuts(whole)) if size(t) <= title_room), "")
+    def fit_to_limits(
+        self, dialect: Dialect, fits: Callable[[str, str], bool], title_room: int
+    ) -> tuple[str, str]:
+        """Returns the title and the longest body that `fits` with it. A cut title is repeated in the body."""
+        whole = strip_control_characters(self.title)
+        title = next((t for t in map(dialect.title, _ever_shorter_texts(whole)) if size(t) <= title_room), "")
         heading = "" if title == dialect.title(whole) else whole
-        for paragraphs in self._versions():
+        for paragraphs in self._ever_shorter_bodies():
             first, *rest = paragraphs
-            body = _written([replace(first, text=f"{heading}\n{first.text}"), *rest], dialect)
+            body = _render_paragraphs([replace(first, text=f"{heading}\n{first.text}"), *rest], dialect)
             if fits(title, body):
                 return title, body
         link = paragraphs[-1].link
         last_resorts = [
-            Paragraph(cut, link) for cut in _cuts(whole) if len(cut) >= min(MIN_TITLE, len(whole))
+            Paragraph(cut, link)
+            for cut in _ever_shorter_texts(whole)
+            if len(cut) >= min(MIN_TITLE, len(whole))
         ]
-        bodies = [_written([last], dialect) for last in (*last_resorts, *map(Paragraph, _cuts(whole)))]
+        bodies = [
+            _render_paragraphs([last], dialect)
+            for last in (*last_resorts, *map(Paragraph, _ever_shorter_texts(whole)))
+        ]
         return "", next((body for body in bodies if fits("", body)), bodies[-1])
 
-    def _versions(self) -> Iterator[list[Paragraph]]:
-        """Of the body, the longest first. Details go before names, and the most severe entries stay longest."""
+    def _ever_shorter_bodies(self) -> Iterator[list[Paragraph]]:
+        """Yields the body, longest first. Details go before names, and the most severe entries stay longest."""
         if len(self.entries) == 1:
             (only,) = self.entries
-            for text in _cuts(only.text):
+            for text in _ever_shorter_texts(only.text):
                 yield [Paragraph(f"{only.time}\n{text}", only.link)]
             return
         ranked = sorted(range(len(self.entries)), key=lambda i: -self.entries[i].severity)[:MAX_LISTED]
         for detailed in range(len(ranked), 0, -1):
-            yield self._list(ranked, set(ranked[:detailed]))
+            yield self._list_entries(ranked, set(ranked[:detailed]))
         for named in range(len(ranked), -1, -1):
-            yield self._list(ranked[:named], set())
+            yield self._list_entries(ranked[:named], set())
 
-    def _list(self, named: list[int], detailed: set[int]) -> list[Paragraph]:
+    def _list_entries(self, named: list[int], detailed: set[int]) -> list[Paragraph]:
         paragraphs = []
         for i in sorted(named):
             entry = self.entries[i]
@@ -94,27 +106,27 @@ class Message:
                 paragraphs.append(Paragraph(f"{entry.time} {entry.title}".lstrip()))
         if len(detailed) < len(self.entries):
             more = len(self.entries) - len(named)
-            paragraphs.append(Paragraph(f"{more:,} more:" if more and named else "Details:", board()))
+            paragraphs.append(Paragraph(f"{more:,} more:" if more and named else "Details:", dashboard_url()))
         return paragraphs
 
 
-def of(delivery: Delivery) -> Message:
+def message_for(delivery: Delivery) -> Message:
     notices = list(delivery.notices.all()) if delivery.pk else []
     if not notices:
         return Message(
-            delivery.title, [Entry(delivery.title, delivery.text, board(), about={"event": "test"})]
+            delivery.title, [Entry(delivery.title, delivery.text, dashboard_url(), about={"event": "test"})]
         )
     return Message(delivery.title, entries(notices, delivery.created_at, ZoneInfo(delivery.route.timezone)))
 
 
 def entries(notices: Sequence[Notice], now: datetime, zone: ZoneInfo) -> list[Entry]:
-    """With the time of each, where they have waited."""
+    """Returns an entry for each notice, with its time if the notices have waited."""
     waited = now - notices[0].at > MAX_UNTIMED
     return [
         Entry(
             notice.title,
             notice.text,
-            f"{board()}{notice.path}" if notice.path else "",
+            f"{dashboard_url()}{notice.path}" if notice.path else "",
             f"{notice.at.astimezone(zone):%a %H:%M %Z}" if waited else "",
             notice.severity,
             notice.about,
@@ -123,26 +135,28 @@ def entries(notices: Sequence[Notice], now: datetime, zone: ZoneInfo) -> list[En
     ]
 
 
-def board() -> str:
+def dashboard_url() -> str:
     return links.absolute()
 
 
-def clean(line: str) -> str:
-    """Without control characters, which end a header or set a color."""
+def strip_control_characters(line: str) -> str:
+    """Replaces control characters, which could end a header or set a color, by spaces."""
     return re.sub(r"[\x00-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\ud800-\udfff]+", " ", line)
 
 
 def size(text: str) -> int:
-    """In bytes: services count characters, UTF-16 units or bytes, and bytes are the most."""
+    """Returns the length in bytes. Services count characters, UTF-16 units or bytes, and bytes are the most."""
     return len(text.encode())
 
 
-def _written(paragraphs: Sequence[Paragraph], dialect: Dialect) -> str:
-    return dialect.paragraph.join(filter(None, (part.written(dialect) for part in paragraphs))) or board()
+def _render_paragraphs(paragraphs: Sequence[Paragraph], dialect: Dialect) -> str:
+    return (
+        dialect.paragraph.join(filter(None, (part.render(dialect) for part in paragraphs))) or dashboard_url()
+    )
 
 
-def _cuts(text: str) -> Iterator[str]:
-    """The text, and ever shorter beginnings of it."""
+def _ever_shorter_texts(text: str) -> Iterator[str]:
+    """Yields the text, and then ever shorter beginnings of it."""
     yield text
     length = len(text)
     while length:

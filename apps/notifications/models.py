@@ -72,7 +72,7 @@ class Route(models.Model):
             return ""
 
     def is_quiet(self, now: datetime) -> bool:
-        window = hours.window(self.quiet_hours)
+        window = hours.parse_window(self.quiet_hours)
         return window is not None and window.holds(now.astimezone(ZoneInfo(self.timezone)))
 
 

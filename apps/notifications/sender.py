@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 from django.conf import settings
 
 from apps.notifications import addresses, mail, markup, message
-from apps.notifications.attempts import PATIENCE, Attempt, watched
+from apps.notifications.attempts import PATIENCE, Attempt, track_delivery
 from apps.notifications.message import Entry, Message, size
 from apps.notifications.models import Delivery, Severity
 from engine import credentials
@@ -63,13 +63,13 @@ class _Letter:
 
 def check(url: str) -> str:
     """The URL without its secrets, for people. Raises BadInput for one that nothing can be sent to."""
-    return addresses.shown(addresses.services(url)[0])[:300]
+    return addresses.masked_url(addresses.parse_services(url)[0])[:300]
 
 
 def send(delivery: Delivery, alert: str = "", attempt: Attempt | None = None) -> tuple[bool, str]:
     """Whether the service took the message, and its answer. `alert` replaces its key at a pager."""
     letter = _Letter(
-        message.of(delivery),
+        message.message_for(delivery),
         alert or alert_key(delivery),
         Severity(delivery.severity),
         delivery.resolved,
@@ -100,7 +100,7 @@ def status_in(answer: str) -> int:
 def _send(sealed: str, letter: _Letter) -> tuple[bool, str]:
     try:
         url = credentials.reveal(sealed)
-        services = addresses.services(url)
+        services = addresses.parse_services(url)
     except EngineError as error:
         return False, str(error)[:300]
     if isinstance(services[0], addresses.Mail):
@@ -108,7 +108,7 @@ def _send(sealed: str, letter: _Letter) -> tuple[bool, str]:
     else:
         results = [_send_once(service, url, place, letter) for place, service in enumerate(services)]
     sent, answer = min(results)  # a failure, if there is one
-    return sent, message.clean(answer)[:300]
+    return sent, message.strip_control_characters(answer)[:300]
 
 
 def _send_once(service: Any, url: str, place: int, letter: _Letter) -> tuple[bool, str]:
@@ -118,14 +118,14 @@ def _send_once(service: Any, url: str, place: int, letter: _Letter) -> tuple[boo
     name, attempt = f"{url} {place}", letter.attempt
     if attempt.has_reached(name):
         return True, "Sent in an earlier attempt."
-    with addresses.guarded(url, service) as forbidden:
+    with addresses.restrict_connections(url, service) as forbidden:
         try:
             if isinstance(service, addresses.Webhook):
                 sent, answer = _post(service.url, letter)
             elif "mailto" in service.schemas():
                 sent, answer = mail.send_by_url(service, *_fitted(service, letter)[:2], attempt)
             else:
-                with watched(service, name, attempt):
+                with track_delivery(service, name, attempt):
                     sent, answer = _send_to(service, letter)
                 answer = addresses.without_secrets(answer, url, service)
         except WireError as error:
@@ -160,7 +160,10 @@ def _send_to(service: Any, letter: _Letter) -> tuple[bool, str]:
 
 def _add_preview(slack: Any, title: str) -> None:
     """Apprise puts the message into an attachment, of which a notification shows only the `fallback`."""
-    post, preview = slack._send, html.escape(markup.TEXT.title(message.clean(title)), quote=False)
+    post, preview = (
+        slack._send,
+        html.escape(markup.TEXT.title(message.strip_control_characters(title)), quote=False),
+    )
 
     def post_with_preview(url: str, payload: dict[str, Any], **options: Any) -> Any:
         for attachment in payload.get("attachments", ()):
@@ -173,7 +176,7 @@ def _add_preview(slack: Any, title: str) -> None:
 def _send_by_own_server(recipients: list[str], letter: _Letter) -> tuple[bool, str]:
     if not settings.CHAOSBOARD_SENDS_MAIL:
         return False, "chaosboard has no mail server. Set EMAIL_URL, or enter a server for this destination."
-    subject = markup.MAIL.title(message.clean(letter.message.title))
+    subject = markup.MAIL.title(message.strip_control_characters(letter.message.title))
     try:
         to = [mailbox.in_ascii() for mailbox in mail.mailboxes(",".join(recipients))]
         return mail.send_by_own_server(to, subject, letter.message.text(), letter.attempt)
@@ -198,7 +201,7 @@ def _fitted(service: Any, letter: _Letter) -> tuple[str, str, Any]:
         markup = TITLE_MARKUP if title else 0
         return size(title + service.dialect_convert(body, format)) + markup <= room
 
-    title, body = letter.message.fitted(dialect, fits, service.title_maxlen)
+    title, body = letter.message.fit_to_limits(dialect, fits, service.title_maxlen)
     if service.body_max_line_count:
         body = " ".join(body.split())
     return title, body, format
@@ -219,7 +222,9 @@ def _post(url: str, letter: _Letter) -> tuple[bool, str]:
     from engine.wire import web
 
     room = letter.room(MAX_WEBHOOK)
-    title, text = letter.message.fitted(message.PLAIN, lambda *parts: size("".join(parts)) <= room, room)
+    title, text = letter.message.fit_to_limits(
+        message.PLAIN, lambda *parts: size("".join(parts)) <= room, room
+    )
     entries = letter.message.entries
     body = {
         "title": title,
@@ -227,7 +232,7 @@ def _post(url: str, letter: _Letter) -> tuple[bool, str]:
         "severity": letter.severity.name.lower(),
         "resolved": letter.resolved,
         "count": len(entries),
-        "url": entries[0].link if len(entries) == 1 and entries[0].link else message.board(),
+        "url": entries[0].link if len(entries) == 1 and entries[0].link else message.dashboard_url(),
         **letter.message.facts(),
     }
     web.ask("POST", url, json=body, patience=PATIENCE)

@@ -14,7 +14,7 @@ from django.utils import timezone
 from apps import sites
 from apps.accounts import visibility
 from apps.notifications import _routing, alerts, message, sender
-from apps.notifications.attempts import MAX_SENDING, Attempt, renewed, turn_of
+from apps.notifications.attempts import MAX_SENDING, Attempt, keep_claim, try_lock_route
 from apps.notifications.event_kinds import About, Event
 from apps.notifications.models import Closing, Delivery, Notice, Route, Severity
 from engine import credentials
@@ -55,8 +55,8 @@ def notify(
     if not about.event:
         about = replace(about, event=_routing.INCIDENTS[severity] if incident else Event.INTEGRATION)
     is_change = has_new_verdict or bool(about.change)
-    chosen = set() if schedule_only else _routing.subscribed(about, severity, target, team, is_change)
-    scheduled = _routing.of_schedule(about, trigger, team, chosen, is_change)
+    chosen = set() if schedule_only else _routing.subscribed_routes(about, severity, target, team, is_change)
+    scheduled = _routing.routes_of_schedule(about, trigger, team, chosen, is_change)
     # A pager resolves an information at once, which would hide the bad news that a schedule asked for.
     warned = scheduled if about.is_failure or (about.change and about.change["worse"]) else ()
     if incident and resolved:
@@ -122,7 +122,7 @@ def save_route(route: Route, url: str) -> None:
 def _move_alerts(route: Route) -> None:
     """Resolves the open alerts at the stored URL, and has the last news of each open incident sent to the new one."""
     deliveries = list(alerts.still_open().filter(route=route))
-    alerts.close(deliveries)
+    alerts.queue_closings(deliveries)
     notices = route.notices.filter(incident__in=[delivery.incident for delivery in deliveries])
     for notice in {notice.incident: notice for notice in notices}.values():
         if notice.delivery_id and not notice.resolved:
@@ -133,7 +133,7 @@ def _move_alerts(route: Route) -> None:
 @transaction.atomic
 def delete_route(route: Route) -> str:
     """Also resolves its open alerts. Returns the message for the user."""
-    alerts.close(alerts.still_open().filter(route=route))
+    alerts.queue_closings(alerts.still_open().filter(route=route))
     route.delete()
     return f"{route.name} deleted."
 
@@ -172,7 +172,7 @@ def send_due(now: datetime | None = None) -> int:
     for delivery in _due(now, quiet).select_related("route").order_by("pk"):
         # Each is claimed when its turn comes: a claim that waits runs out, and another worker sends it too.
         at = max(now, timezone.now())
-        with turn_of(delivery.route_id) as is_free:
+        with try_lock_route(delivery.route_id) as is_free:
             if is_free and _claim(delivery, at):
                 _send(delivery, at)
                 sent += 1
@@ -210,7 +210,7 @@ def try_url(url: str) -> tuple[bool, str]:
     closing = Closing.objects.create(url=route.url, key=alert, due_at=now + MAX_SENDING)
     sent, answer = sender.send(delivery, alert)
     if sent:
-        alerts.send(closing, now)
+        alerts.send_closing(closing, now)
     elif 400 <= sender.status_in(answer) < 500:  # no alert was opened
         closing.delete()
     return sent, answer
@@ -309,23 +309,23 @@ def _send(delivery: Delivery, now: datetime) -> None:
     # Nothing ends an information or a test, so its alert is resolved at once. That is stored first, like an undo record.
     passing = pager and not delivery.incident and delivery.severity == Severity.INFO
     if passing:
-        alerts.close([delivery], now + MAX_SENDING)
+        alerts.queue_closings([delivery], now + MAX_SENDING)
     sent, status = _attempt(delivery, now)
     closings = Closing.objects.filter(key=sender.alert_key(delivery), attempts=0)
     if passing and sent:
         for closing in closings:
-            alerts.send(closing, now)
+            alerts.send_closing(closing, now)
     elif passing and 400 <= status < 500:  # no alert was opened
         closings.delete()
     elif pager and _outlives_end(delivery):
-        alerts.close([delivery], now)
+        alerts.queue_closings([delivery], now)
 
 
 def _attempt(delivery: Delivery, now: datetime) -> tuple[bool, int]:
     """Sends, and stores the outcome. Returns whether the message was sent, and the HTTP status of a failure."""
     row = Delivery.objects.filter(pk=delivery.pk)  # its route may be deleted meanwhile
     attempt = Attempt(frozenset(delivery.reached or ()))
-    with renewed(row):
+    with keep_claim(row):
         sent, delivery.answer = sender.send(delivery, attempt=attempt)
     ended = max(now, timezone.now())
     if sent:

@@ -38,7 +38,7 @@ def edit(request: HttpRequest, pk: int | None = None) -> HttpResponse:
     status = 400 if form.errors else 200
     if form.is_valid():
         try:
-            with versions.saving(route, versions.sent_by(request)):
+            with versions.lock_unless_stale(route, versions.posted_version(request)):
                 form.store()
         except versions.Stale:
             status = 409

@@ -14,19 +14,19 @@ class Branch(NamedTuple):
 
 
 def branches(calls: Sequence[TracedCall]) -> list[Branch]:
-    """Calls with the same parent stand in the order of their times."""
+    """Returns the calls in tree order with their depths. Those with one parent are ordered by time."""
     ordered = sorted(calls, key=lambda call: call.at)
     children: dict[int | None, list[TracedCall]] = {}
     for i, call in enumerate(ordered):
         parents = (other.id for other in reversed(ordered[:i]) if _has_led_to(other, call))
         children.setdefault(next(parents, None), []).append(call)
 
-    def below(parent: int | None, depth: int) -> Iterator[Branch]:
+    def walk_children(parent: int | None, depth: int) -> Iterator[Branch]:
         for call in children.get(parent, ()):
             yield Branch(call, depth)
-            yield from below(call.id, depth + 1)
+            yield from walk_children(call.id, depth + 1)
 
-    return list(below(None, 0))
+    return list(walk_children(None, 0))
 
 
 def _has_led_to(outer: TracedCall, inner: TracedCall) -> bool:

@@ -18,8 +18,8 @@ class SoFar(NamedTuple):
     tiles: dict[str, Tile]
 
 
-def so_far(run: Run, summary: Json) -> SoFar:
-    """`summary` is the first event of the run. What happens during the analysis does not count."""
+def compute_live_result(run: Run, summary: Json) -> SoFar:
+    """Computes an active run's result and tiles from its events up to the analysis. `summary` is the first."""
     stored = run.events.filter(kind__in=("fault", "leader", "phase", "violation")).order_by("n")
     events = [Event(row.n, row.at, row.kind, row.data) for row in stored]
     end = next((event.at for event in events if event.data.get("phase") == "judging"), inf)

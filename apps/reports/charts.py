@@ -12,9 +12,9 @@ from apps.reports.journeys import MarkRow
 from apps.reports.traces import POINTS as POINTS
 from apps.reports.traces import (
     Trace,
+    apply_colors,
     availability,
     calls,
-    colored,
     latency,
     operations,
     resource_usage,
@@ -128,7 +128,7 @@ def charts(
         values = [v for trace in traces for _, v in trace.points if v is not None]
         if values and only in ("", key):
             highest = top or nice(max(values) or 1.0)
-            lines = colored(traces, tones or {})
+            lines = apply_colors(traces, tones or {})
             svg = _draw(name, unit, lines, highest, bands, empty, x, back, first=not drawn)
             drawn.append(Chart(name, unit, lines, highest, svg, key))
     if marks and only in ("", kinds.MARKS):

@@ -11,7 +11,7 @@ from django.db.models import prefetch_related_objects
 from apps.histories import story_page
 from apps.reports import _evidence, figures, journeys, page
 from apps.reports.charts import Moment, charts
-from apps.reports.page.outgoing_calls import of_calling_journeys
+from apps.reports.page.outgoing_calls import rescale_calls_per_pass
 from apps.runs import changes as _changes
 from apps.runs.access import call_names
 from apps.runs.models import Run
@@ -23,7 +23,7 @@ from engine.assessment.advice import Advice, remedies
 from engine.assessment.advice.next_steps import RUN_AGAIN, TRY_MORE, list_next_steps
 from engine.errors import EngineError
 from engine.formats.json_object import Json
-from engine.formats.text import group_by_text, join, shown
+from engine.formats.text import display_word, group_by_text, join
 from engine.inspection import faults_for
 from engine.judge.clusters.leadership import leader_changes
 from engine.judge.headline import details
@@ -33,7 +33,7 @@ from engine.judge.result import LeaderView, Recovery, Result
 from engine.judge.result_parts.fault_result import join_parts
 from engine.judge.users import tiles
 from engine.records.events import Interval, StoredEvent
-from engine.runtime.crash import wording
+from engine.runtime.crash import log_wording_errors
 
 SHOWN = ("interval", "fault", "leader", "phase", "run", "violation", "note", "extension", "fact", "verdict")
 _PHONE_WIDTH = 330  # of a chart, in pixels
@@ -68,7 +68,7 @@ def cleanliness(run: Run) -> tuple[bool, str]:
         return True, "no faults injected"
     unverified = [row for row in injections if row.state != "clean"]
     texts = group_by_text(
-        (row.line, f"{shown(row.state)}{', ' + row.text if row.text else ''}")
+        (row.line, f"{display_word(row.state)}{', ' + row.text if row.text else ''}")
         for row in unverified or injections
     )
     return not unverified, "; ".join(texts)
@@ -268,7 +268,7 @@ def context(run: Run, *, with_notes: bool = False) -> dict[str, object]:
         "report": result,
         "run_plan": plan,
         "hidden": run.veil.watched,
-        "explanation": page.explanation(result, plan, _evidence.excerpt(result, record_of(run))),
+        "explanation": page.explanation(result, plan, _evidence.main_excerpt(result, record_of(run))),
         "call_map": page.call_map_of_run(result, plan),
         "health_only": health_only(run, result),
         "precision": [
@@ -299,7 +299,7 @@ def _table_context(result: Result) -> dict[str, object]:
         ],
         "found_later": max((e.found_later for j in result.journeys for e in j.effects), default=0),
         "unlisted_marks": journeys.unlisted_marks(result),
-        "collected": _evidence.evidence(result),
+        "collected": _evidence.collect_evidence(result),
     }
 
 
@@ -308,7 +308,7 @@ def _chart_context(
 ) -> dict[str, object]:
     """Returns the template context for the timeline and the printed charts, and the data for the browser's charts."""
     interval_events = [event for event in shown_events if event["kind"] == "interval"]
-    intervals = list(of_calling_journeys((event["data"] for event in interval_events), result))
+    intervals = list(rescale_calls_per_pass((event["data"] for event in interval_events), result))
     for event, interval in zip(interval_events, intervals, strict=True):
         event["data"] = interval
     timeline = page.timeline(result, plan, intervals)
@@ -361,9 +361,9 @@ def _advice_context(run: Run, result: Result) -> dict[str, object]:
     The page shows `other_advice` beside the fix of a finding, so it omits the tips that such a fix replaces.
     """
     entry = entry_of(run, result)
-    with wording("the next steps"):  # logs and suppresses any exception
+    with log_wording_errors("the next steps"):  # logs and suppresses any exception
         tips = next_steps(run, result, entry)
         nodes = [node["name"] for node in run.target_document.get("nodes", ())]
-        replaced = [*remedies.for_run(result, run.target.kind, nodes), TRY_MORE, RUN_AGAIN]
+        replaced = [*remedies.advise_on_run(result, run.target.kind, nodes), TRY_MORE, RUN_AGAIN]
         return {"entry": entry, "advice": tips, "other_advice": [tip for tip in tips if tip not in replaced]}
     return {"entry": entry, "advice": [], "other_advice": []}

@@ -18,7 +18,7 @@ from apps.reports.templatetags.figures import (
 )
 from apps.runs.models import Origin
 from engine.experiment.objectives import Objectives
-from engine.formats.text import shown
+from engine.formats.text import display_word
 from engine.judge.result import Fault, Load, Operations, PhaseFigures, Recovery, Result
 from engine.judge.result_parts.call_result import CallsUnderFault
 from engine.judge.result_parts.journey_result import JourneyResult
@@ -102,7 +102,7 @@ def _alert(result: Result) -> Iterator[Figure]:
 def _verdict(result: Result) -> Iterator[Figure]:
     for key in ("verdict", "headline", "ending"):
         value = str(getattr(result, key))
-        yield Figure(key, _name(key), value, shown(value) if key == "verdict" else value)
+        yield Figure(key, _name(key), value, display_word(value) if key == "verdict" else value)
     yield Figure("duration", "Duration", result.duration, seconds(result.duration))
     clean = {True: "yes", False: "no"}.get(result.clean, "unknown")
     clean = "yes, but the service is not as before" if only_service_differs(result) else clean
@@ -112,7 +112,11 @@ def _verdict(result: Result) -> Iterator[Figure]:
 def _users(result: Result) -> Iterator[Figure]:
     if not result.impact or not (users := result.users):
         return
-    words = impact_label(result.impact, result.impact_basis) if result.impact_basis else shown(result.impact)
+    words = (
+        impact_label(result.impact, result.impact_basis)
+        if result.impact_basis
+        else display_word(result.impact)
+    )
     yield Figure("impact", "Impact on users", result.impact, words)
     yield from _recovery(users.recovery, "users.recovery", "Users: ")
     for key, name, show in (
@@ -164,14 +168,16 @@ def _cluster(result: Result) -> Iterator[Figure]:
 def _judged(result: Result) -> Iterator[Figure]:
     for i, row in enumerate(judged(result), 1):
         name = row.title
-        yield Figure(f"judged.{i}.verdict", f"{name}: verdict", row.verdict, shown(row.verdict))
+        yield Figure(f"judged.{i}.verdict", f"{name}: verdict", row.verdict, display_word(row.verdict))
         measured = row.measured or row.headline
         yield Figure(f"judged.{i}.measured", f"{name}: measured", measured, measured)
 
 
 def _evidence(result: Result) -> Iterator[Figure]:
     for row in evidence_rows(result):
-        yield Figure(f"evidence.{row.name}.verdict", f"{row.label}: verdict", row.verdict, shown(row.verdict))
+        yield Figure(
+            f"evidence.{row.name}.verdict", f"{row.label}: verdict", row.verdict, display_word(row.verdict)
+        )
         yield Figure(f"evidence.{row.name}.measured", f"{row.label}: measured", row.measured, row.measured)
 
 
@@ -255,7 +261,7 @@ def _faults(faults: Iterable[Fault]) -> Iterator[Figure]:
             at = getattr(fault, key)
             text = NOTHING if at is None else f"{at:.3f} s"
             yield Figure(f"fault.{i}.{key}", f"{fault.line}: {_name(key).lower()}", at, text)
-        yield Figure(f"fault.{i}.state", f"{fault.line}: state", fault.state, shown(fault.state))
+        yield Figure(f"fault.{i}.state", f"{fault.line}: state", fault.state, display_word(fault.state))
 
 
 def _operations(operations: Operations | None) -> Iterator[Figure]:

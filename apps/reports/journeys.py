@@ -48,7 +48,7 @@ class MarkRow(NamedTuple):
 
     @property
     def time(self) -> str:
-        """As logs have it."""
+        """Returns the time in UTC with milliseconds, as logs have it."""
         return f"{datetime.fromisoformat(self.mark.time).astimezone(UTC):%Y-%m-%d %H:%M:%S.%f}"[:-3]
 
 
@@ -58,7 +58,7 @@ def rows(result: Result) -> list[Row]:
 
 
 def _impacts(journey: JourneyResult, lines: dict[str, str], was_stopped: bool) -> Iterator[Impact]:
-    """Of a fault that was injected several times, the worst."""
+    """Yields the journey's impact under each fault. For a repeated fault, it is the worst one."""
     steps: dict[str, list[JourneyUnderFault]] = {}
     for fault in journey.faults:
         steps.setdefault(fault.fault.partition(".")[0], []).append(fault)
@@ -71,11 +71,11 @@ def _impacts(journey: JourneyResult, lines: dict[str, str], was_stopped: bool) -
             lines.get(worst.fault, ""),
             "No answer" if has_only_waited else word,
             pill,
-            _details(worst, journey.service, was_stopped),
+            _describe_impact(worst, journey.service, was_stopped),
         )
 
 
-def _details(fault: JourneyUnderFault, service: str, was_stopped: bool) -> str:
+def _describe_impact(fault: JourneyUnderFault, service: str, was_stopped: bool) -> str:
     if fault.impact != FAILED and (changed := fault.changed_answers):
         return f"{changed.count:,} of {changed.total:,} responses had {changed.words}"
     if fault.impact == SLOWER:
@@ -89,7 +89,7 @@ def _details(fault: JourneyUnderFault, service: str, was_stopped: bool) -> str:
 
 
 def marks(result: Result) -> list[MarkRow]:
-    """The earliest first."""
+    """Returns the test IDs that were lost or duplicated, the earliest first."""
     found = [
         MarkRow(f"{journey.name}: {effect.name}", mark, effect.word_for(mark))
         for journey in result.journeys

@@ -24,10 +24,10 @@ class Trace:
     points: tuple[Point, ...]
 
 
-def thinned(
+def downsample(
     intervals: Sequence[Interval], value: Callable[[Interval], float | None], worst: Callable[..., float]
 ) -> tuple[Point, ...]:
-    """One point a group of intervals, at the group's beginning, and with the group's worst value."""
+    """Returns at most about POINTS points, each with the `worst` value of a group of intervals."""
     size = -(-len(intervals) // POINTS)
     points: list[Point] = []
     for i in range(0, len(intervals), size):
@@ -39,7 +39,7 @@ def thinned(
 
 
 def step_path(points: Sequence[Point], x: Callable[[float], float], y: Callable[[float], float]) -> str:
-    """Steps: a value holds until the next; a gap where nothing was measured."""
+    """Returns an SVG path in which each value holds until the next, with a gap where none was measured."""
     path, drawing = [], False
     for t, value in points:
         if value is None:
@@ -53,8 +53,8 @@ def step_path(points: Sequence[Point], x: Callable[[float], float], y: Callable[
     return "".join(path)
 
 
-def colored(traces: Sequence[Trace], tones: Mapping[str, str]) -> tuple[Trace, ...]:
-    """`tones` are by name. A second line of the same color is dashed."""
+def apply_colors(traces: Sequence[Trace], tones: Mapping[str, str]) -> tuple[Trace, ...]:
+    """Gives each line the color that `tones` has for its name. A second line of one color is dashed."""
     kinds = [tones.get(trace.name, trace.kind) for trace in traces]
     return tuple(
         replace(trace, kind=f"{kinds[i]} again" if kinds[i] in kinds[:i] else kinds[i])
@@ -62,64 +62,81 @@ def colored(traces: Sequence[Trace], tones: Mapping[str, str]) -> tuple[Trace, .
     )
 
 
-def _probes(intervals: Sequence[Interval]) -> list[str]:
+def _probe_names(intervals: Sequence[Interval]) -> list[str]:
     return list(dict.fromkeys(name for interval in intervals for name in interval.get("probes") or {}))
 
 
-def _reading(interval: Interval, probe: str) -> Mapping[str, Any]:
+def _probe_figures(interval: Interval, probe: str) -> Mapping[str, Any]:
     return (interval.get("probes") or {}).get(probe) or {}
 
 
 def availability(
     intervals: Sequence[Interval], services: Mapping[str, str] | None, users: Collection[str] = ()
 ) -> list[Trace]:
-    def of(probe: str) -> Callable[[Interval], float | None]:
+    """Returns the lines of the availability chart: one for users, or else for each service or probe."""
+
+    def make_share_reader(probe: str) -> Callable[[Interval], float | None]:
         def share(interval: Interval) -> float | None:
-            reading = _reading(interval, probe)
+            reading = _probe_figures(interval, probe)
             return reading["good"] / reading["total"] * 100 if reading.get("total") else None
 
         return share
 
     def lowest(interval: Interval) -> float | None:
-        return min((share for probe in users if (share := of(probe)(interval)) is not None), default=None)
+        return min(
+            (share for probe in users if (share := make_share_reader(probe)(interval)) is not None),
+            default=None,
+        )
 
     if users:
-        return [Trace("Users", "ink", thinned(intervals, lowest, min))]
+        return [Trace("Users", "ink", downsample(intervals, lowest, min))]
     if services:
         return [
-            Trace(name, SERVICE_KINDS[i % len(SERVICE_KINDS)], thinned(intervals, of(probe), min))
+            Trace(
+                name,
+                SERVICE_KINDS[i % len(SERVICE_KINDS)],
+                downsample(intervals, make_share_reader(probe), min),
+            )
             for i, (probe, name) in enumerate(services.items())
         ]
     kinds = ("teal", "blue", "muted")
     return [
-        Trace(name, kinds[min(i, 2)], thinned(intervals, of(name), min))
-        for i, name in enumerate(_probes(intervals))
+        Trace(name, kinds[min(i, 2)], downsample(intervals, make_share_reader(name), min))
+        for i, name in enumerate(_probe_names(intervals))
     ]
 
 
 def latency(intervals: Sequence[Interval], services: Mapping[str, str] | None) -> list[Trace]:
-    def of(probe: str, key: str) -> Callable[[Interval], float | None]:
+    def make_latency_reader(probe: str, key: str) -> Callable[[Interval], float | None]:
         def value(interval: Interval) -> float | None:
-            seconds = _reading(interval, probe).get(key)
+            seconds = _probe_figures(interval, probe).get(key)
             return None if seconds is None else seconds * 1e3
 
         return value
 
     if services:
         return [
-            Trace(name, SERVICE_KINDS[i % len(SERVICE_KINDS)], thinned(intervals, of(probe, "p99"), max))
+            Trace(
+                name,
+                SERVICE_KINDS[i % len(SERVICE_KINDS)],
+                downsample(intervals, make_latency_reader(probe, "p99"), max),
+            )
             for i, (probe, name) in enumerate(services.items())
         ]
-    names = _probes(intervals)
+    names = _probe_names(intervals)
     return [
-        Trace(f"{name} {key}" if len(names) > 1 else key, kind, thinned(intervals, of(name, key), max))
+        Trace(
+            f"{name} {key}" if len(names) > 1 else key,
+            kind,
+            downsample(intervals, make_latency_reader(name, key), max),
+        )
         for name in names
         for key, kind in (("p50", "blue"), ("p99", "amber"))
     ]
 
 
 def operations(intervals: Sequence[Interval]) -> list[Trace]:
-    def of(key: str) -> Callable[[Interval], float | None]:
+    def make_rate_reader(key: str) -> Callable[[Interval], float | None]:
         def value(interval: Interval) -> float | None:
             operations: Mapping[str, Any] | None = interval.get("ops")
             return operations.get(key, 0) / interval["width"] if operations else None
@@ -127,11 +144,14 @@ def operations(intervals: Sequence[Interval]) -> list[Trace]:
         return value
 
     named = (("ok", "ok", "teal", min), ("fail", "failed", "red", max), ("info", "unknown", "muted", max))
-    return [Trace(name, kind, thinned(intervals, of(key), worst)) for key, name, kind, worst in named]
+    return [
+        Trace(name, kind, downsample(intervals, make_rate_reader(key), worst))
+        for key, name, kind, worst in named
+    ]
 
 
 def resource_usage(intervals: Sequence[Interval], figure: str, factor: float) -> list[Trace]:
-    """A line for each node that has samples, and a dashed one for its limit. A sample holds until the next."""
+    """Returns a line for each node with samples, and a dashed one for its limit. A sample holds until the next."""
     samples: dict[tuple[str, str], dict[float, Mapping[str, Any]]] = {}
     for interval in intervals:
         for sample in interval.get("resources") or ():
@@ -143,7 +163,7 @@ def resource_usage(intervals: Sequence[Interval], figure: str, factor: float) ->
         taken = [interval for interval in intervals if interval["t"] in own]
         for key, label in ((figure, name), (f"{figure}_limit", f"Limit of {name}")):
             if values := {at: sample[key] * factor for at, sample in own.items() if key in sample}:
-                traces.append(Trace(label, kind, thinned(taken, partial(_value_at, values), max)))
+                traces.append(Trace(label, kind, downsample(taken, partial(_value_at, values), max)))
     return traces
 
 
@@ -152,9 +172,9 @@ def _value_at(values: Mapping[float, float], interval: Interval) -> float | None
 
 
 def calls(intervals: Sequence[Interval], key: Literal["per_pass", "calls", "wait"]) -> list[Trace]:
-    """One for each destination of outgoing calls. `calls` are those of a second."""
+    """Returns a line for each destination of outgoing calls. The figure `calls` is per second."""
 
-    def of(to: str) -> Callable[[Interval], float | None]:
+    def make_figure_reader(to: str) -> Callable[[Interval], float | None]:
         def value(interval: Interval) -> float | None:
             found = next((own[key] for own in interval.get("calls") or () if own["to"] == to), None)
             return found / interval["width"] if found and key == "calls" else found
@@ -164,6 +184,6 @@ def calls(intervals: Sequence[Interval], key: Literal["per_pass", "calls", "wait
     called = dict.fromkeys(own["to"] for interval in intervals for own in interval.get("calls") or ())
     kinds = cycle(("blue", "amber", "teal", "muted", "red"))
     return [
-        Trace(f"to {to}", kind, thinned(intervals, of(to), max))
+        Trace(f"to {to}", kind, downsample(intervals, make_figure_reader(to), max))
         for to, kind in zip(called, kinds, strict=False)
     ]

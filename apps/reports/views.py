@@ -31,7 +31,7 @@ from apps.runs.views import detail as live_page
 from apps.targets.hidden import as_team_of
 from engine.errors import EngineError
 from engine.formats import text
-from engine.runtime.crash import wording
+from engine.runtime.crash import log_wording_errors
 
 ALL = Run.objects.select_related("version__experiment", "target__environment")
 SHARED_KEPT = 60  # seconds for which the report behind a shared link is cached
@@ -64,20 +64,22 @@ def key_figures(request: HttpRequest, pk: int) -> HttpResponse:
     """
     run = get_object_or_404(ALL.defer("result"), pk=pk)
     plan, end = contents.planned(run), number(request.GET.get("end", ""))
-    result, intervals, tiles = _live.so_far(run, plan)
+    result, intervals, tiles = _live.compute_live_result(run, plan)
     rows = _page.cluster_rows(result, plan, intervals, end) if end else None
     return HttpResponse(render_to_string("reports/_so_far.html", {"run": run, "tiles": tiles, "rows": rows}))
 
 
 def _render_report(request: HttpRequest, run: Run) -> HttpResponse:
     """Renders the report page. If that fails, it renders a page with only the verdict."""
-    with wording("the run in a report"):  # logs and suppresses any exception
+    with log_wording_errors("the run in a report"):  # logs and suppresses any exception
         return render(
             request,
             "reports/report.html",
             {**contents.context(run, with_notes=True), **_notes_and_sharing_context(request, run)},
         )
-    return render(request, "reports/verdict_only.html", {"run": run, "verdict": text.shown(run.verdict)})
+    return render(
+        request, "reports/verdict_only.html", {"run": run, "verdict": text.display_word(run.verdict)}
+    )
 
 
 def _notes_and_sharing_context(request: HttpRequest, run: Run) -> dict[str, object]:

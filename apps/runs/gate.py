@@ -89,13 +89,14 @@ def check(request: Request) -> None:
 
 
 def _apply_rules(request: Request) -> None:
+    """Raises Refused for a halt, an old request, a missing role, a wrong time, guard rails or a missing approval."""
     target, version = request.target, request.version
     _refuse_while_halted()
     if request.queued_for > MAX_QUEUED:
         raise Refused(EXPIRED, "Start it again.")
     if restores.was_restored_after(request.asked_at or timezone.now()):
         raise Refused("The request is older than the restore of chaosboard's data.", "Start it again.")
-    services = [target, *(other_services.checked(version, target) if version else ())]
+    services = [target, *(other_services.check_other_services(version, target) if version else ())]
     if why := why_user_cannot_run(request.operator, _find_user(request.operator), services):
         raise Refused(why, "Ask another user to start it.")
     for rule in RULES:
@@ -150,7 +151,7 @@ def _find_user(username: str) -> User | None:
 
 def _refuse_while_halted() -> None:
     reconcile()  # another site may just have halted or resumed
-    if halt := files.halted(state_directory()):
+    if halt := files.current_halt(state_directory()):
         since = f"{datetime.fromisoformat(halt.at):%-d %b, %H:%M %Z}"
         raise Halted(f"{halt.by} halted all experiments at {since}: {halt.reason}.", "Resume first.")
 
@@ -176,6 +177,6 @@ def _refuse_beyond_guard_rails(version: ExperimentVersion, target: Target) -> No
     if problems := guard_rails.problems(definition, environment):
         raise Refused(problems[0].message)
     if environment.max_down < 1:
-        for problem in problems_of(outgoing.bound(definition, target), target.to_engine()):
+        for problem in problems_of(outgoing.bind_services(definition, target), target.to_engine()):
             if cause_of(problem.message) is Cause.BLAST_RADIUS:
                 raise Refused(f"The faults exceed the max blast radius of {environment}.", problem.message)

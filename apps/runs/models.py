@@ -17,7 +17,7 @@ from apps.accounts.visibility import VisibleManager, everything, is_limited, onc
 from apps.experiments.models import FaultService
 from apps.runs.access import fault_places
 from apps.runs.access.alerts import HiddenAlerts
-from apps.runs.visibility.involved import Involved, of_run
+from apps.runs.visibility.involved import Involved, involved_in_run
 from apps.runs.visibility.public import PublicVeil
 from apps.runs.visibility.veil import Veil
 from apps.targets import dashboard, hidden
@@ -252,8 +252,8 @@ class Run(models.Model):
         if self.is_public:
             with everything():
                 own = [
-                    Subject.of(self.target_document),
-                    *(Subject.named(s["name"]) for s in self.involved_services()),
+                    Subject.from_service(self.target_document),
+                    *(Subject.from_name(s["name"]) for s in self.involved_services()),
                 ]
             if not any(subject.is_named_in(labels) for subject in own):
                 return False
@@ -269,14 +269,14 @@ class Run(models.Model):
         """Of a fault on that service; None is the target."""
         if service is None:
             return fault_places.Place(self.target.name, self.of_fault)
-        return fault_places.beside_target(service, self.involved or [])
+        return fault_places.visible_place(service, self.involved or [])
 
     @everything()
     def involved_services(self) -> list[Involved]:
         """Returns the services that the run involves. For a run of an earlier release, it finds and stores them."""
         if self.involved is None:
             summary = self.events.filter(kind="run").values_list("data", flat=True).first()
-            self.involved = of_run(self.target_document, summary or {}, self.directory)
+            self.involved = involved_in_run(self.target_document, summary or {}, self.directory)
             with suppress(DatabaseError), transaction.atomic():  # else it is found again the next time
                 Run.objects.filter(pk=self.pk, state=self.State.DONE).update(involved=self.involved)
         return self.involved

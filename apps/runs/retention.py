@@ -107,7 +107,7 @@ def save(rules: Rules, by: str, version: int | None = None) -> None:
     row = Retention.objects.first() or Retention()
     row.keep_last, row.keep_days = rules.keep_last, rules.keep_days
     row.keep_tagged, row.keep_violated, row.changed_by = rules.keep_tagged, rules.keep_violated, by
-    with versions.saving(row if row.pk else None, version):
+    with versions.lock_unless_stale(row if row.pk else None, version):
         row.save()
 
 

@@ -27,7 +27,7 @@ from apps.runs.workers.execution import end_expired_runs, execute, reap, why_wai
 from apps.runs.workers.queue import enqueue, requeue
 from apps.targets.models import Target
 from engine.errors import Refused
-from engine.experiment.privileges import of_experiment
+from engine.experiment.privileges import privileges_needed
 from engine.judge.result import not_started
 from engine.records.causes import aborts
 from engine.records.ending import StopReason
@@ -83,14 +83,14 @@ def request_run(
         definition, target_document = version.to_engine(), experiment.target.to_engine().to_dict()
         if needs_stopped_demo(experiment):
             raise Refused("Run not started: the demo is off.", "Start the demo on the Overview.")
-    others = other_services.checked(version, experiment.target)
+    others = other_services.check_other_services(version, experiment.target)
     if operator is None:
         operator = gate.operator_for(by, trigger)
     request = gate.Request(experiment.target, version, trigger, operator, asked_at)
     if approval:
         request = replace(gate.Request.from_approval(approval), operator=operator)
     gate.check_early(request)
-    rights.refuse_unlisted([*of_experiment(definition), *experiment.target.privileges()])
+    rights.refuse_unlisted([*privileges_needed(definition), *experiment.target.privileges()])
     site = _common_site(experiment.target, others)
     rights.refuse_unlisted(privilege for service in others for privilege in service.privileges())
     environment = experiment.target.environment

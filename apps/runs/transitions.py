@@ -137,7 +137,7 @@ def store(run: Run, events: Iterable[Reported] = (), **row: Any) -> None:
     # The run's first event names its services. They are stored with the run as `involved`.
     if summary := next((e.data for e in events if e.kind == "run"), None):
         known_names = [service["name"] for service in run.involved or ()]
-        row["involved"] = run.involved = involved.of_run(
+        row["involved"] = run.involved = involved.involved_in_run(
             run.target_document, summary, run.directory, known_names
         )
     with transaction.atomic():
@@ -189,8 +189,8 @@ def finish(run: Run, result: Json, events: Iterable[Reported] = ()) -> None:
             look_again_at=later_looks.first_look_at(run),
         )
         metrics.store(run, Result.from_dict(result))
-        outcomes.announce(run.pk)
-        _notices.ended(run, result)
+        outcomes.announce_verdict(run.pk)
+        _notices.notify_of_end(run, result)
     publish_events(run, events)
     enqueue_next(run)
 
@@ -222,6 +222,6 @@ def cancel(run_id: int, ending: str, headline: str, reason: str = "") -> bool:
             [Event(run_id=run_id, n=e.n, at=e.at, kind=e.kind, data=e.data) for e in events]
         )
         if scheduled := Run.objects.filter(pk=run_id, trigger__contains=SCHEDULE).first():
-            _notices.ended(scheduled, {**result, "started": False}, schedule_only=True)
+            _notices.notify_of_end(scheduled, {**result, "started": False}, schedule_only=True)
     publish_events(Run(pk=run_id), events)
     return True

@@ -23,7 +23,7 @@ from apps.runs.controls.approvals import ApprovalNeeded
 from apps.runs.models import Halt, Run
 from apps.targets.models import Target
 from engine.errors import BadInput, EngineError
-from engine.formats.text import shown
+from engine.formats.text import display_word
 from engine.undo import Healed
 
 ALL = Run.objects.select_related("version__experiment", "target")
@@ -76,7 +76,7 @@ async def stream(request: HttpRequest, pk: int) -> HttpResponseBase:
 def logs(request: HttpRequest, pk: int) -> HttpResponse:
     """Returns a run's log lines, grouped into patterns, as JSON. On an error, the live page shows it and asks again."""
     try:
-        return JsonResponse(log_patterns.following(get_object_or_404(Run, pk=pk), live.after(request)))
+        return JsonResponse(log_patterns.patterns_after(get_object_or_404(Run, pk=pk), live.after(request)))
     except EngineError as error:
         return JsonResponse({"error": str(error)})
 
@@ -97,11 +97,13 @@ def start(request: HttpRequest, pk: int) -> HttpResponse:
     A run that needs a confirmation or an approval leads to that page first. So does a version that the page did not show.
     """
     experiment = get_object_or_404(Experiment, pk=pk)
-    newer = newer_versions.find(experiment, newer_versions.read_number(request.POST.get("shown_version", "")))
+    newer = newer_versions.find_newer(
+        experiment, newer_versions.read_number(request.POST.get("shown_version", ""))
+    )
     if newer and not newer.runs_the_same and not experiment.archived:
         return render(request, "experiments/changed.html", {"experiment": experiment, "newer": newer})
     try:
-        if confirmation_page := risk.confirmation_of_saved(
+        if confirmation_page := risk.confirm_saved_experiment(
             request, experiment, experiment.get_absolute_url()
         ):
             return confirmation_page
@@ -121,7 +123,7 @@ def start_template(request: HttpRequest, pk: int, name: str) -> HttpResponse:
     try:
         experiment = offers.experiment_from(name, target, request.user)
         back_url = reverse("targets:detail", args=[pk], fragment="templates")
-        if confirmation_page := risk.confirmation_of_saved(request, experiment, back_url):
+        if confirmation_page := risk.confirm_saved_experiment(request, experiment, back_url):
             return confirmation_page
         run = services.request_run(experiment, by=request.user.get_username())
     except BadInput:
@@ -209,7 +211,9 @@ def _describe_rollbacks(rollbacks: list[Healed]) -> str:
         return (
             "Active faults are being rolled back." if services.active_faults() else "No faults were active."
         )
-    return "; ".join(f"{done.record.line}: {shown(done.state)}, {done.text}" for done in rollbacks) + "."
+    return (
+        "; ".join(f"{done.record.line}: {display_word(done.state)}, {done.text}" for done in rollbacks) + "."
+    )
 
 
 @require_POST
@@ -243,9 +247,9 @@ def heal(request: HttpRequest, record: str) -> HttpResponse:
     if fault is None:
         messages.info(request, "Already rolled back.")
     elif fault.state == "clean":
-        messages.success(request, f"{fault.line}: {shown(fault.state)}, {fault.text}.")
+        messages.success(request, f"{fault.line}: {display_word(fault.state)}, {fault.text}.")
     else:
-        messages.error(request, f"{fault.line}: {shown(fault.state)}, {fault.text}.")
+        messages.error(request, f"{fault.line}: {display_word(fault.state)}, {fault.text}.")
     return redirect("runs:hurt")
 
 

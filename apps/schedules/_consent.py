@@ -24,24 +24,24 @@ class Choice(NamedTuple):
     is_agreed: bool
 
 
-def _agreed(schedule: Schedule, planned: Planned) -> set[str]:
-    return agreed_kills.earlier(planned.involved) if schedule.agreed is None else set(schedule.agreed)
+def _agreed_tokens(schedule: Schedule, planned: Planned) -> set[str]:
+    return agreed_kills.default_tokens(planned.involved) if schedule.agreed is None else set(schedule.agreed)
 
 
-def _planned(schedule: Schedule, *, rehearse: bool) -> Planned:
-    """With the roles of the present request. Raises BadInput."""
+def _plan_for_schedule(schedule: Schedule, *, rehearse: bool) -> Planned:
+    """Plans the schedule's assessment with the roles of the present request. Raises BadInput."""
     options = Options.from_dict(schedule.assesses or {})
-    return planning.planned(schedule.experiment.target, options, "", rehearse=rehearse)
+    return planning.plan_assessment(schedule.experiment.target, options, "", rehearse=rehearse)
 
 
-def limited(schedule: Schedule, planned: Planned) -> Planned:
-    return agreed_kills.limited(planned, _agreed(schedule, planned), REMEDY)
+def limit_to_consent(schedule: Schedule, planned: Planned) -> Planned:
+    return agreed_kills.limit_to_agreed(planned, _agreed_tokens(schedule, planned), REMEDY)
 
 
 def with_agreed_writes(schedule: Schedule, wanted: Options, plan: Callable[[Options], Planned]) -> Planned:
-    """A schedule of a store keeps to its health checks until a person allows the test data."""
+    """Plans the assessment. For a store, it has only health checks until a person allows test data."""
     planned = plan(wanted)
-    if not agreed_kills.lacks_test_data(planned, _agreed(schedule, planned)):
+    if not agreed_kills.lacks_test_data(planned, _agreed_tokens(schedule, planned)):
         return planned
     planned = plan(replace(wanted, test_data=False))
     gaps = (
@@ -52,14 +52,14 @@ def with_agreed_writes(schedule: Schedule, wanted: Options, plan: Callable[[Opti
 
 
 def choices(schedule: Schedule) -> list[Choice]:
-    """Returns what the present plan would do; nothing where no plan can be made, which saving explains."""
+    """Returns a checkbox for each kill or change in the present plan, or none if no plan can be made."""
     try:
-        planned = _planned(schedule, rehearse=True)
+        planned = _plan_for_schedule(schedule, rehearse=True)
     except EngineError:
         return []
-    agreed = _agreed(schedule, planned)
+    agreed = _agreed_tokens(schedule, planned)
     kills = sorted(
-        agreed_kills.of_plan(planned.plan, planned.involved).items(), key=lambda item: item[1].service
+        agreed_kills.kills_in_plan(planned.plan, planned.involved).items(), key=lambda item: item[1].service
     )
     return [
         Choice(token, f"{capitalize(kill.verb)} {kill.service} ({kill.question})", token in agreed)
@@ -71,23 +71,25 @@ def find_risks(schedule: Schedule) -> list[risk.Risk]:
     """Returns the data at risk in the steps that only *Allow data loss* permits. Raises EngineError."""
     if not (schedule.assesses or {}).get("allow_data_loss"):
         return []
-    steps = limited(schedule, _planned(schedule, rehearse=True)).plan.steps
+    steps = limit_to_consent(schedule, _plan_for_schedule(schedule, rehearse=True)).plan.steps
     return [
         found
         for definition, target in (check(step.document) for step in steps if step.may_lose_data)
-        for found in risk.risks(outgoing.bound(definition, target), target)
+        for found in risk.risks(outgoing.bind_services(definition, target), target)
     ]
 
 
-def choose(schedule: Schedule, offered: Collection[str], ticked: Collection[str]) -> None:
-    """Changes only what the page has `offered`: the plan may have grown since. Does not save."""
+def apply_choices(schedule: Schedule, offered: Collection[str], ticked: Collection[str]) -> None:
+    """Updates the consent for the `offered` kills only, since the plan may have grown. Does not save."""
     with suppress(EngineError):  # saving explains it
-        planned = _planned(schedule, rehearse=False)
-        schedule.agreed = sorted(_agreed(schedule, planned) - set(offered) | set(ticked) & set(offered))
+        planned = _plan_for_schedule(schedule, rehearse=False)
+        schedule.agreed = sorted(
+            _agreed_tokens(schedule, planned) - set(offered) | set(ticked) & set(offered)
+        )
 
 
 def agree_to_fallbacks(schedule: Schedule) -> None:
-    """Completes a new agreement. Only the nodes tell whether a question must fall back to stopping a service."""
+    """Extends a new consent to the stops that the live nodes turn out to need as a fallback."""
     if more := {choice.token for choice in choices(schedule) if not choice.is_agreed}:
         schedule.agreed = sorted({*(schedule.agreed or ()), *more})
         schedule.save(update_fields=["agreed"])

@@ -17,7 +17,7 @@ class SchedulesConfig(AppConfig):
 
         gate.RULES.append(rules.check)
         guard_rails.OTHER_RULES.append(rules.has_freeze_periods)
-        SKIPPED.append(skipped.between)
+        SKIPPED.append(skipped.skipped_between)
         ON_CHANGE.append(responsible.take_over_schedules)
         ON_MOVE.append(responsible.stop_at_new_risk)
         editing.ON_CHANGE += [responsible.take_over_list, assessing.follow_list]

@@ -44,8 +44,8 @@ class Busy(Refused):
     """Other work is active on the application, and the slot waits for its end."""
 
 
-def take(schedule: Schedule, data: Mapping[str, object], by: str) -> list[Problem]:
-    """Makes it a schedule of an assessment. `service` is a row or a name."""
+def set_assessment(schedule: Schedule, data: Mapping[str, object], by: str) -> list[Problem]:
+    """Makes the schedule start an assessment of `data["service"]`, a row or a name. Returns any problems."""
     service = data.get("service") or schedule.experiment.target
     if not isinstance(service, Target):
         service = find_row(Target.objects.all(), str(service), where="service")
@@ -55,20 +55,20 @@ def take(schedule: Schedule, data: Mapping[str, object], by: str) -> list[Proble
     chosen = {key: value for key, value in {**before, **data}.items() if key in OPTIONS}
     try:
         wanted = options.options_from(chosen)
-        plan, involved, _ = planning.planned(service, wanted, by, rehearse=False, preview=True)
+        plan, involved, _ = planning.plan_assessment(service, wanted, by, rehearse=False, preview=True)
     except BadInput as error:
         return list(error.problems)
     schedule.duration = plan.duration
     if not before:  # saving it again, as with another time, agrees to nothing new
-        schedule.agreed = sorted(agreed_kills.of_plan(plan, involved))
+        schedule.agreed = sorted(agreed_kills.kills_in_plan(plan, involved))
         transaction.on_commit(partial(_consent.agree_to_fallbacks, schedule))
-    schedule.experiment, schedule.assesses = experiments.of_whole_plan(service, by), wanted.to_dict()
+    schedule.experiment, schedule.assesses = experiments.placeholder_for_plan(service, by), wanted.to_dict()
     schedule.test_list = None
     return []
 
 
-def take_list(schedule: Schedule, data: Mapping[str, object], by: str) -> list[Problem]:
-    """Makes it the schedule of a list, which is also its consent. `application` is its entry service, or that name."""
+def set_test_list(schedule: Schedule, data: Mapping[str, object], by: str) -> list[Problem]:
+    """Makes the schedule run the list of `data["application"]`, which is its consent. Returns any problems."""
     entry = data.get("application") or schedule.experiment.target
     if not isinstance(entry, Target):
         entry = find_service(str(entry), where="application")
@@ -76,7 +76,7 @@ def take_list(schedule: Schedule, data: Mapping[str, object], by: str) -> list[P
     ListOfTests._base_manager.select_for_update().get(pk=test_list.pk)  # so that two saves take turns
     if other := Schedule._base_manager.filter(test_list=test_list).exclude(pk=schedule.pk).first():
         return [Problem("application", f"Its tests already have schedule {other.pk}. Change that schedule.")]
-    schedule.test_list, schedule.experiment = test_list, experiments.of_whole_list(entry, by)
+    schedule.test_list, schedule.experiment = test_list, experiments.placeholder_for_list(entry, by)
     schedule.assesses, schedule.agreed, schedule.duration = None, None, _duration_of(test_list)
     why = "A list has its own settings. Change them on the application's page."
     return [Problem(key, why) for key in OPTIONS if data.get(key)]
@@ -98,7 +98,9 @@ def follow_change(change: Change) -> None:
     """Gives a renamed or deleted service its new name in `only`, and in the names of schedules."""
     if entries := Target.objects.filter(pk__in=Schedule.objects.values("test_list__entry")):
         for entry in entries.filter(pk__in=turns.services_in_turn_with([change.key])):
-            experiments.of_whole_list(entry, change.by)  # the map decides what an application is called
+            experiments.placeholder_for_list(
+                entry, change.by
+            )  # the map decides what an application is called
     if change.name == change.former_name:
         return
     names = {change.former_name: change.name or deleted.mark(change.former_name)}
@@ -107,11 +109,11 @@ def follow_change(change: Change) -> None:
         if (only := [findings.renamed_step(word, names) for word in stored]) != stored:
             Schedule.objects.filter(pk=schedule.pk).update(assesses=schedule.assesses | {"only": only})
         if schedule.experiment.target_id == change.key:
-            experiments.of_whole_plan(schedule.experiment.target, change.by)
+            experiments.placeholder_for_plan(schedule.experiment.target, change.by)
 
 
 def prepare(schedule: Schedule) -> Planned | EngineError:
-    """Returns the plan of a slot, or why it has none. A plan is made only while no fault distorts it."""
+    """Returns the plan for a due start, or the error that prevents it. It plans only while no fault is active."""
     if obstacle := _find_obstacle(schedule):
         return obstacle
     user = User.objects.filter(username=schedule.created_by).first()
@@ -165,16 +167,16 @@ def make_way(schedule: Schedule) -> list[int]:
 
 
 def _beginning_with_untried(schedule: Schedule, prepared: Planned) -> Planned:
-    """One assessment may have too little time for all single calls, so the next one goes on where it ended."""
+    """Reorders the plan to begin with the single calls that the last scheduled assessment had no time for."""
     own = Assessment.objects.filter(trigger=f"schedule {schedule.pk}", target=schedule.experiment.target)
     if (earlier := own.order_by("pk").last()) is None:
         return prepared
-    plan = continuing.beginning_with_untried(prepared.plan, plan_of(earlier), report_of(earlier).calls)
+    plan = continuing.put_tried_faults_last(prepared.plan, plan_of(earlier), report_of(earlier).calls)
     return prepared._replace(plan=plan)
 
 
 def start(slot: Slot, prepared: Planned | EngineError) -> None:
-    """Raises an EngineError where it does not start."""
+    """Starts the slot's assessment. Raises EngineError if it can't, or ApprovalNeeded if it must wait."""
     if isinstance(prepared, EngineError):
         raise prepared
     schedule = slot.schedule
@@ -182,7 +184,7 @@ def start(slot: Slot, prepared: Planned | EngineError) -> None:
         slot.assessment = started = begin(schedule, prepared, schedule.created_by, f"{SCHEDULE}{schedule.pk}")
     except EngineError as error:
         with as_team_of(schedule.experiment.target):
-            raise Refused(veiled.shown({"reason": str(error)}, prepared.involved)["reason"]) from None
+            raise Refused(veiled.redact_value({"reason": str(error)}, prepared.involved)["reason"]) from None
     if started.state == Assessment.State.ASKED and started.approval:
         raise ApprovalNeeded(started.approval)
 
@@ -190,10 +192,12 @@ def start(slot: Slot, prepared: Planned | EngineError) -> None:
 def begin(schedule: Schedule, planned: Planned, by: By, trigger: str, confirmation: str = "") -> Assessment:
     """Starts the plan, or asks for the approval that the environment requires. Raises EngineError."""
     if not schedule.test_list:
-        planned = _beginning_with_untried(schedule, _consent.limited(schedule, planned))
+        planned = _beginning_with_untried(schedule, _consent.limit_to_consent(schedule, planned))
     Schedule.objects.filter(pk=schedule.pk).update(duration=planned.plan.duration)
     if schedule.test_list:
-        experiments.of_whole_list(schedule.experiment.target, str(by))  # a new service may have renamed it
+        experiments.placeholder_for_list(
+            schedule.experiment.target, str(by)
+        )  # a new service may have renamed it
         return running.start(
             schedule.test_list, by=by, trigger=trigger, confirmation=confirmation, prepared=planned
         )
@@ -204,7 +208,10 @@ def begin(schedule: Schedule, planned: Planned, by: By, trigger: str, confirmati
 
 
 def stop_outside_of_hours(now: datetime) -> None:
-    """An assessment has many runs, and a freeze period may begin between them. Whoever resumes it decides anew."""
+    """Stops the scheduled assessments that have run into a freeze period or beyond their hours.
+
+    One that a user has resumed goes on.
+    """
     scheduled = Assessment.objects.filter(trigger__startswith=SCHEDULE, resumed_by="")
     for assessment in scheduled.filter(state__in=Assessment.UNDER_WAY).defer("plan", "report"):
         why = rules.why_wrong_time(rules.find_schedule(assessment.trigger), assessment.target, now)

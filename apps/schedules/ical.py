@@ -56,7 +56,7 @@ class Reading:
     left_out: dict[str, list[str]] = field(default_factory=dict)  # names of events, by reason
 
     def leave_out(self, reason: str, event: Any) -> None:
-        self.left_out.setdefault(reason, []).append(_name(event) or "without a name")
+        self.left_out.setdefault(reason, []).append(_event_name(event) or "without a name")
 
 
 class _TooSlow(BaseException):
@@ -64,9 +64,9 @@ class _TooSlow(BaseException):
 
 
 def read(data: bytes, zone: ZoneInfo, start: datetime, end: datetime) -> Reading:
-    """The events between two times, the earliest first. `zone`: of days, and of times without one.
+    """Returns the calendar's events between two times, read in a process with limits. Raises BadInput.
 
-    Raises BadInput.
+    `zone` applies to whole days, and to times without a zone.
     """
     command = [sys.executable, "-m", __name__, zone.key, start.isoformat(), end.isoformat()]
     done = subprocess.run(command, cwd=ROOT, input=data, capture_output=True)
@@ -86,21 +86,21 @@ def read_here(
     end: datetime,
     allow: Callable[[float], object] = lambda seconds: None,
 ) -> Reading:
-    """As `read`, without its limits. `allow` is told the time for the next step, or 0 for no limit."""
+    """Reads the calendar in this process. `allow` is told the time limit of the next step, or 0 for none."""
     reading, periods = Reading(), set[Period]()
     start, end = start.astimezone(zone), end.astimezone(zone)
-    for calendar in _parse(_needed(data, start, end)):
+    for calendar in _parse(_keep_needed_lines(data, start, end)):
         for other in calendar.subcomponents:
             if other.name not in ("VEVENT", "VTIMEZONE"):
                 reading.leave_out(NO_EVENT, other)
-        for series in _series(calendar):
+        for series in _event_series(calendar):
             try:
-                events = _occurrences(_query(calendar, series), start, end, allow)
+                events = _occurrences(_build_query(calendar, series), start, end, allow)
                 periods.update(_periods(events, zone, reading))
                 if events and any(map(_has_unknown_zone, series)):
                     reading.leave_out(UNKNOWN_ZONE, series[0])
             except _TooSlow:
-                _refuse(f"“{_name(series[0])}” has too many repeats. Use fewer or longer events.")
+                _refuse(f"“{_event_name(series[0])}” has too many repeats. Use fewer or longer events.")
             except BadInput:
                 raise
             except Exception:  # the libraries raise many kinds
@@ -113,8 +113,8 @@ def read_here(
     return reading
 
 
-def _needed(data: bytes, start: datetime, end: datetime) -> str:
-    """The lines that matter, without single events of other years: the library reads each line slowly."""
+def _keep_needed_lines(data: bytes, start: datetime, end: datetime) -> str:
+    """Returns the calendar without unused lines and events of other times, as the library is slow per line."""
     data = data.replace(b"\r\n", b"\n").replace(b"\r", b"\n").replace(b"\0", b"")
     data = data.replace(b"\n ", b"").replace(b"\n\t", b"")  # a line may be folded within a character
     text = data.decode("utf-8-sig", "replace")
@@ -155,25 +155,25 @@ def _parse(text: str) -> list[Any]:
     return calendars
 
 
-def _series(calendar: Any) -> Iterator[list[Any]]:
-    """Each event with the changes of its repeats. Feeds often give several events the same UID."""
+def _event_series(calendar: Any) -> Iterator[list[Any]]:
+    """Yields each event with the changes to its repeats. Feeds often give several events the same UID."""
     by_uid = defaultdict(list)
     for event in calendar.walk("VEVENT"):
         by_uid[str(event.get("UID") or id(event))].append(event)
     for events in by_uid.values():
         changes = [event for event in events if "RECURRENCE-ID" in event]
         versions = [event for event in events if "RECURRENCE-ID" not in event]
-        newest = max(map(_version, versions), default=0)
-        yield from [[event, *changes] for event in versions if _version(event) == newest] or [changes]
+        newest = max(map(_sequence_number, versions), default=0)
+        yield from [[event, *changes] for event in versions if _sequence_number(event) == newest] or [changes]
 
 
-def _version(event: Any) -> int:
+def _sequence_number(event: Any) -> int:
     number = event.get("SEQUENCE")
     return number if isinstance(number, int) else 0
 
 
-def _query(calendar: Any, series: list[Any]) -> Any:
-    """The library's query of one series. Raises BadInput, and others where the times can't be read."""
+def _build_query(calendar: Any, series: list[Any]) -> Any:
+    """Returns the library's query for one series. Raises BadInput, or another error for unreadable times."""
     import recurring_ical_events
 
     alone = calendar.copy()  # without its events
@@ -183,14 +183,14 @@ def _query(calendar: Any, series: list[Any]) -> Any:
         rules = event.get("RRULE", [])
         for rule in rules if isinstance(rules, list) else [rules]:
             if TOO_FREQUENT.intersection(rule.get("FREQ", ())) and not {"COUNT", "UNTIL"} & {*rule}:
-                _refuse(f"“{_name(event)}” repeats more than once an hour. Use longer events.")
+                _refuse(f"“{_event_name(event)}” repeats more than once an hour. Use longer events.")
             _include_last_day(rule, event["DTSTART"].dt)
         alone.add_component(event)
     return recurring_ical_events.of(alone)
 
 
 def _occurrences(query: Any, start: datetime, end: datetime, allow: Callable[[float], object]) -> list[Any]:
-    """Each repeat as an event. `query.between` would work out all of them before they can be counted."""
+    """Returns each repeat in the range as an event. It counts them as it goes, unlike `query.between`."""
     (series,) = query.series
     if zone := getattr(series.components[0].start, "tzinfo", None):  # times of one zone compare much faster
         start, end = start.astimezone(zone), end.astimezone(zone)
@@ -205,7 +205,7 @@ def _occurrences(query: Any, start: datetime, end: datetime, allow: Callable[[fl
 
 
 def _include_last_day(rule: Any, start: date) -> None:
-    """The library would end a rule whose UNTIL is a day at the beginning of that day."""
+    """Moves an UNTIL that is a day to that day's end. The library would end the rule at its beginning."""
     until = rule.get("UNTIL", [None])[0]
     if isinstance(start, datetime) and type(until) is date and until.year < date.max.year:
         last = datetime.combine(until, time(23, 59, 59), start.tzinfo)
@@ -227,16 +227,16 @@ def _periods(events: list[Any], zone: ZoneInfo, reading: Reading) -> Iterator[Pe
         elif start == end:
             reading.leave_out(NO_LENGTH, event)
         else:
-            yield _moment(start, zone), _moment(end, zone), _name(event)
+            yield _to_utc(start, zone), _to_utc(end, zone), _event_name(event)
 
 
-def _moment(value: date, zone: ZoneInfo) -> datetime:
+def _to_utc(value: date, zone: ZoneInfo) -> datetime:
     if not isinstance(value, datetime):
         value = datetime.combine(value, time())
     return (value if value.tzinfo else value.replace(tzinfo=zone)).astimezone(UTC)
 
 
-def _name(event: Any) -> str:
+def _event_name(event: Any) -> str:
     name = event.get("SUMMARY", "")
     return " ".join(str(name[0] if isinstance(name, list) else name).split())[:100]
 

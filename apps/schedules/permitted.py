@@ -32,7 +32,7 @@ def why_not(schedule: Schedule, moment: datetime, frozen: Iterable[Freeze]) -> s
 
 
 def why_outside_window(schedule: Schedule, moment: datetime) -> str:
-    window = hours.window(schedule.window)
+    window = hours.parse_window(schedule.window)
     if window and not window.holds(moment.astimezone(ZoneInfo(schedule.timezone))):
         return f"Outside of {schedule.window}."
     return ""
@@ -61,7 +61,7 @@ def upcoming(schedule: Schedule, now: datetime, count: int, frozen: Iterable[Fre
 def _outside_freezes(schedule: Schedule, now: datetime, frozen: Iterable[Freeze]) -> Iterator[datetime]:
     """Yields the fire times after `now`, and jumps over each freeze period. A calendar may have thousands."""
     environment = schedule.experiment.target.environment_id if hasattr(schedule, "experiment") else None
-    times = cron.after(schedule.cron, schedule.timezone, now)
+    times = cron.times_after(schedule.cron, schedule.timezone, now)
     time = next(times, None)
     for freeze in sorted(frozen, key=attrgetter("starts_at")):
         if freeze.environment_id not in (None, environment):
@@ -70,7 +70,7 @@ def _outside_freezes(schedule: Schedule, now: datetime, frozen: Iterable[Freeze]
             yield time
             time = next(times, None)
         if time and time < freeze.ends_at:
-            times = cron.after(schedule.cron, schedule.timezone, freeze.ends_at - timedelta(seconds=1))
+            times = cron.times_after(schedule.cron, schedule.timezone, freeze.ends_at - timedelta(seconds=1))
             time = next(times, None)
     if time:
         yield time

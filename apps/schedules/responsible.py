@@ -56,7 +56,7 @@ def stop_schedules_without_user() -> None:
         services = [schedule.experiment.target, *other_services[schedule.experiment_id]]
         needs_role = user is not None or schedule.has_account
         if needs_role and (why := gate.why_user_cannot_run(schedule.created_by, user, services)):
-            _stop(schedule, why)
+            _turn_off_and_notify(schedule, why)
 
 
 def stop_at_new_risk(before: ExperimentVersion, after: ExperimentVersion) -> None:
@@ -71,10 +71,10 @@ def stop_at_new_risk(before: ExperimentVersion, after: ExperimentVersion) -> Non
         joined.add(target.name)
     newly_whole = {*after.references.get("whole", ())} - {*before.references.get("whole", ())}
     joined |= set(Target._base_manager.filter(pk__in=newly_whole).values_list("name", flat=True))
-    risks = risk.risks_to_confirm(outgoing.bound(after.to_engine(), target), target)
+    risks = risk.risks_to_confirm(outgoing.bind_services(after.to_engine(), target), target)
     if any(found.store.name in joined for found in risks):
         for schedule in schedules:
-            _stop(
+            _turn_off_and_notify(
                 schedule, "A store has moved into the zone or onto the host that is lost, and can lose data."
             )
 
@@ -93,8 +93,8 @@ def _other_services_by_experiment() -> dict[int, list[Target]]:
 
 
 @transaction.atomic
-def _stop(found: Schedule, why: str) -> None:
-    """Leaves the schedule alone if another scheduler has stopped it, or another user has just taken it over."""
+def _turn_off_and_notify(found: Schedule, why: str) -> None:
+    """Turns the schedule off and notifies, unless another scheduler did so or a user has just taken it over."""
     unchanged = Schedule.objects.filter(pk=found.pk, enabled=True, created_by=found.created_by)
     if not (schedule := unchanged.select_for_update().first()):
         return

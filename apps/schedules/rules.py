@@ -67,7 +67,10 @@ def _refuse_withdrawn(schedule: Schedule | None, request: gate.Request) -> None:
 
 
 def _refuse_open_incident(services: Sequence[Target], *, is_step: bool) -> None:
-    """Ignores what an active or just finished run has caused. An assessment deals with all that runs cause."""
+    """Raises OpenIncident if a service has an open incident that no active or just finished run has caused.
+
+    For a step of an assessment, no incident of any run counts, since the assessment deals with those.
+    """
     incidents = Incident.objects.filter(target__in=services, ended_at=None)
     if is_step:
         incidents = incidents.filter(hurt=False, run=None)
@@ -80,7 +83,7 @@ def _refuse_open_incident(services: Sequence[Target], *, is_step: bool) -> None:
 
 
 def _refuse_failure_in_maintenance(services: Sequence[Target]) -> None:
-    """Maintenance opens no incident, so the last check decides. A failure that a run causes does not count."""
+    """Raises OpenIncident if a service in maintenance, which opens no incident, fails without a run's doing."""
     for service in services:
         if service.in_maintenance and service.state in ("warn", "bad") and service.pk not in disturbed():
             raise OpenIncident(f"{_shown_name(service, services)} is in maintenance, and fails its checks.")

@@ -64,7 +64,7 @@ def save_schedule(data: Mapping[str, object], *, by: str, instance: Schedule | N
     problems = [*_take_subject(schedule, data, by), *_take(schedule, data)]
     try:
         cron.check(schedule.cron, schedule.timezone)
-        times = cron.following(schedule.cron, schedule.timezone, timezone.now(), 20)
+        times = cron.next_times(schedule.cron, schedule.timezone, timezone.now(), 20)
         if schedule.enabled and not times:
             problems.append(Problem("cron", "This time has passed."))
         gaps = [(later - time).total_seconds() for time, later in pairwise(times)]
@@ -79,7 +79,11 @@ def save_schedule(data: Mapping[str, object], *, by: str, instance: Schedule | N
         problems += error.problems
     if problems:
         raise BadInput(problems)
-    routes = _destinations.chosen(data["notify"], schedule.experiment.target) if "notify" in data else None
+    routes = (
+        _destinations.find_destinations(data["notify"], schedule.experiment.target)
+        if "notify" in data
+        else None
+    )
     if before != _times_of(schedule):
         schedule.since = timezone.now()  # slots of an earlier plan or of a pause do not count as missed
     if stored is None or _changes_runs(stored, schedule):
@@ -114,9 +118,9 @@ def _take_subject(schedule: Schedule, data: Mapping[str, object], by: str) -> li
     if data.get("application") and names_other:
         return [Problem("application", "Select only one of application, experiment and service.")]
     if data.get("application") or (schedule.test_list_id and not names_other):
-        return assessing.take_list(schedule, data, by)
+        return assessing.set_test_list(schedule, data, by)
     if data.get("service") or (schedule.assesses and "experiment" not in data):
-        return assessing.take(schedule, data, by)
+        return assessing.set_assessment(schedule, data, by)
     problems = [Problem(key, "Select a service to assess.") for key in assessing.KEYS if data.get(key)]
     if "experiment" in data or not schedule.pk:
         experiment = data.get("experiment")
@@ -132,7 +136,7 @@ def _take_subject(schedule: Schedule, data: Mapping[str, object], by: str) -> li
     if not problems and (version := schedule.experiment.current):
         try:
             if data.get("enabled", schedule.enabled):
-                other_services.checked(version, schedule.experiment.target)
+                other_services.check_other_services(version, schedule.experiment.target)
         except Refused as error:
             problems.append(Problem("experiment", str(error)))
     return problems
@@ -152,13 +156,13 @@ def _take(schedule: Schedule, data: Mapping[str, object]) -> list[Problem]:
     problems = [
         Problem(str(key), f"unknown key; there are: {', '.join(keys)}") for key in data if key not in keys
     ]
-    schedule.cron = cron.fields(str(data.get("cron", schedule.cron)))
+    schedule.cron = cron.to_cron_line(str(data.get("cron", schedule.cron)))
     schedule.timezone = str(data.get("timezone", schedule.timezone)).strip()
     schedule.window = " ".join(str(data.get("window", schedule.window) or "").split())
     too_long = (name for name in ("cron", "window") if len(getattr(schedule, name)) > 100)
     problems += [Problem(name, "Too long: more than 100 characters. Use fewer values.") for name in too_long]
     try:
-        hours.window(schedule.window)
+        hours.parse_window(schedule.window)
     except BadInput as error:
         problems += error.problems
     enabled = data.get("enabled", schedule.enabled)
@@ -200,7 +204,7 @@ def find_risks(schedule: Schedule) -> list[risk.Risk]:
     if experiment.archived or experiment.current is None:  # the start is refused
         return []
     return risk.risks_to_confirm(
-        outgoing.bound(experiment.current.to_engine(), experiment.target), experiment.target
+        outgoing.bind_services(experiment.current.to_engine(), experiment.target), experiment.target
     )
 
 
@@ -244,7 +248,7 @@ def _due(now: datetime) -> QuerySet[Schedule]:
 
 
 def _plan_next(schedule: Schedule, now: datetime) -> None:
-    times = cron.following(schedule.cron, schedule.timezone, now, 1, schedule.random_delay)
+    times = cron.next_times(schedule.cron, schedule.timezone, now, 1, schedule.random_delay)
     next_at = times[0] if times else now + timedelta(days=1)  # it never comes again: a look a day is enough
     Schedule.objects.filter(pk=schedule.pk).update(next_at=next_at, planned_at=now)
 
@@ -263,7 +267,7 @@ def _tick(schedule: Schedule, now: datetime) -> list[Slot]:
     _forget_future(schedule, now)
     last = schedule.slots.order_by("-fire_time").values_list("fire_time", flat=True).first()
     start = max(last, schedule.since) if last else schedule.since
-    due = cron.between(schedule.cron, schedule.timezone, start, now, schedule.random_delay)
+    due = cron.times_between(schedule.cron, schedule.timezone, start, now, schedule.random_delay)
     if not due.times:
         return []
     *older, newest = due.times

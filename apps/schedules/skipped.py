@@ -12,8 +12,8 @@ from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
 
 
-def between(entry: Target, start: datetime, end: datetime) -> set[tuple[datetime, int | None, str]]:
-    """Returns those of the application's list, its assessments and its saved experiments, as its team sees them."""
+def skipped_between(entry: Target, start: datetime, end: datetime) -> set[tuple[datetime, int | None, str]]:
+    """Returns the time, experiment and reason of each skipped start of the application, as its team sees them."""
     experiments = ListedTest._base_manager.filter(test_list__entry=entry).values("experiment")
     in_period = Q(fire_time__gte=start, fire_time__lt=end)
     with as_team_of(entry):
@@ -24,7 +24,7 @@ def between(entry: Target, start: datetime, end: datetime) -> set[tuple[datetime
 
 
 def keep_skips(schedule: Schedule) -> None:
-    """Call it before the schedule is deleted with its slots."""
+    """Copies the schedule's skipped starts, so that they outlast it. Call it before the schedule is deleted."""
     KeptSkip.objects.bulk_create(_skips_among(schedule.slots.all()))
 
 

@@ -118,8 +118,8 @@ def delete_calendar(request: HttpRequest, pk: int) -> HttpResponse:
 def _has_ended(schedule: Schedule) -> bool:
     """Returns whether the schedule has a single time, which has passed."""
     with suppress(LookupError, ValueError, OverflowError):  # as for a zone that no longer exists
-        if cron.once(schedule.cron):
-            return not cron.following(
+        if cron.parse_single_time(schedule.cron):
+            return not cron.next_times(
                 schedule.cron, schedule.timezone, timezone.now(), 1, schedule.random_delay
             )
     return False
@@ -150,13 +150,13 @@ def _find_service(key: object) -> Target | None:
 
 
 def _preview(data: Any) -> dict[str, object]:
-    line, zone = cron.fields(str(data.get("cron") or "")), str(data.get("timezone") or "").strip()
+    line, zone = cron.to_cron_line(str(data.get("cron") or "")), str(data.get("timezone") or "").strip()
     if not line:
         return {}
     window = " ".join(str(data.get("window") or "").split())
     try:
         cron.check(line, zone)
-        hours.window(window)
+        hours.parse_window(window)
         delay = units.parse(data.get("delay") or 0, "duration")
     except BadInput as error:
         return {"problems": error.problems}
@@ -184,7 +184,9 @@ def _preview(data: Any) -> dict[str, object]:
 def _risks(experiment: Experiment | None) -> list[risk.Risk]:
     if experiment and experiment.pk and (version := experiment.current) and not experiment.archived:
         with suppress(EngineError):  # its runs are refused, and say why
-            return risk.risks(outgoing.bound(version.to_engine(), experiment.target), experiment.target)
+            return risk.risks(
+                outgoing.bind_services(version.to_engine(), experiment.target), experiment.target
+            )
     return []
 
 
@@ -232,12 +234,12 @@ def _edit(request: HttpRequest, schedule: Schedule | None, initial: dict[str, ob
     if not destination.is_filled_in:
         destination = AddressForm(prefix="new")
     if schedule and schedule.assesses and "offered" in request.POST:
-        _consent.choose(schedule, request.POST.getlist("offered"), request.POST.getlist("agreed"))
+        _consent.apply_choices(schedule, request.POST.getlist("offered"), request.POST.getlist("agreed"))
     stored = copy(schedule)  # saving changes the instance, also where it fails
     status = 400 if form.is_bound else 200
     if form.is_valid() and not destination.errors:
         try:
-            with versions.saving(schedule, versions.sent_by(request)):
+            with versions.lock_unless_stale(schedule, versions.posted_version(request)):
                 saved = _save(form, destination, schedule, request.user.get_username())
         except versions.Stale:
             status = 409
@@ -293,7 +295,7 @@ def _add_destination(request: HttpRequest, form: ScheduleForm, destination: Addr
 def run_now(request: HttpRequest, pk: int) -> HttpResponse:
     schedule = get_object_or_404(Schedule, pk=pk)
     try:
-        if question := risk.ask(request, services.find_risks(schedule), reverse("schedules:list")):
+        if question := risk.ask_to_confirm(request, services.find_risks(schedule), reverse("schedules:list")):
             return question
         started = services.run_now(schedule, request.user)
     except ApprovalNeeded as error:

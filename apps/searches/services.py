@@ -54,7 +54,7 @@ def begin(experiment: Experiment, *, by: By, runs: object = 20, seed: str = "") 
         )
     if why := why_not_searchable(version.to_engine().faults):
         raise Refused(why)
-    other_services.checked(version, experiment.target)
+    other_services.check_other_services(version, experiment.target)
     if environment.confirmation:
         raise Refused(
             f"Each run in {environment} needs a confirmation, so a search can't start runs there.",
@@ -105,12 +105,12 @@ def _advance(search: Search) -> None:
     if why := _why_stop(runs):
         _end(search, State.STOPPED, why)
         return
-    other_services.checked(search.experiment.versions.get(number=1), search.experiment.target)
+    other_services.check_other_services(search.experiment.versions.get(number=1), search.experiment.target)
     tries = tries_of(runs)
     schedule = None
     if len(runs) < search.max_runs:
         faults, target = (
-            outgoing.bound(_all_faults(search), search.experiment.target),
+            outgoing.bind_services(_all_faults(search), search.experiment.target),
             search.experiment.target.to_engine(),
         )
         schedule = next_schedule(

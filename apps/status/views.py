@@ -47,7 +47,7 @@ def edit(request: HttpRequest, pk: int | None = None) -> HttpResponse:
     status = 400 if form.errors else 200
     if form.is_valid():
         try:
-            with versions.saving(status_page, versions.sent_by(request)):
+            with versions.lock_unless_stale(status_page, versions.posted_version(request)):
                 form.save()
         except versions.Stale:
             status = 409

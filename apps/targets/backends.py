@@ -30,7 +30,7 @@ class Update(NamedTuple):
 
 
 def for_saving(described: EngineTarget, instance: Target | None, *, from_form: bool) -> EngineTarget:
-    """Pins the service. Raises BadInput if a new context and address disagree.
+    """Returns the service with its Docker engine or Kubernetes cluster fixed. Raises BadInput on a mismatch.
 
     A document that names no backend keeps the stored one. The form shows the stored one, so empty fields there mean
     the current context.
@@ -39,19 +39,19 @@ def for_saving(described: EngineTarget, instance: Target | None, *, from_form: b
     before = backends.statuses(stored)
     if from_form:
         described = backends.without_outdated_addresses(described, stored)
-    described = backends.inheriting(described, described if from_form else stored)
+    described = backends.inherit_backend(described, described if from_form else stored)
     # Editing the description of a service from an earlier version must not choose its backend.
     if instance and (_is_elsewhere(instance) or backends.statuses(described) == before):
         return described
     if why := backends.why_changed(described):
         raise BadInput([Problem("selector" if described.selector else "nodes", why)])
-    return backends.pinned(described)
+    return backends.pin_service(described)
 
 
 def remember(target: Target) -> None:
-    """Pins a service of an earlier version, if the current context has one of its nodes."""
+    """Stores the current engine or cluster with a service of an earlier release, if one of its nodes is there."""
     stored = target.to_engine()
-    if (pinned := backends.pinned(stored)) == stored:
+    if (pinned := backends.pin_service(stored)) == stored:
         return
     with suppress(EngineError):
         found = placement.find_nodes(pinned)
@@ -65,22 +65,22 @@ def remember(target: Target) -> None:
 
 
 def offered_update(target: Target) -> Update | None:
-    """None unless the context has changed, or no backend is stored yet."""
+    """Returns the move to the current context, if that has changed or no backend is stored yet, or else None."""
     stored = target.to_engine()
     due = [one for one in backends.statuses(stored) if one.problem or not one.is_pinned]
     if not due or _is_elsewhere(target):
         return None
-    service = backends.repinned(stored)
+    service = backends.repin_service(stored)
     then = backends.statuses(service)
     is_usable = not any(one.problem for one in then)
     return Update(due[0], service, join([one.text for one in then]) if is_usable else "")
 
 
 def lines(names: Iterable[str], environment: str) -> list[str]:
-    """For a plan. Leaves out the services that the reader may not see."""
-    return backends.lines(row.to_engine() for row in all_named(list(names), environment))
+    """Returns lines for a plan that name the engines or clusters of these services, if the reader sees them."""
+    return backends.describe_backends(row.to_engine() for row in all_named(list(names), environment))
 
 
 def _is_elsewhere(target: Target) -> bool:
-    """The contexts of this host say nothing about the containers of another site."""
+    """Returns whether another site controls the service, so that this host's contexts say nothing about it."""
     return target.site not in sites.here() and target.local and target.site in sites.others()

@@ -29,13 +29,13 @@ NOT_WATCHED = (
 
 
 @contextmanager
-def watching(target: Target) -> Iterator[call_learning.Watch]:
+def record_calls(target: Target) -> Iterator[call_learning.Watch]:
     """Stores the calls that the traffic of this block causes. It knows all services, so that none is offered twice."""
     with everything():
         names, rows = distinct_names(target.environment.name), complete()
         here = (row for row in rows if row.pk == target.pk or _is_here(row))
         known = {row.pk: replace(watchable_service(row), name=names.get(row.pk, row.name)) for row in here}
-    with call_learning.watching(known.pop(target.pk), list(known.values())) as watch:
+    with call_learning.watch_calls(known.pop(target.pk), list(known.values())) as watch:
         yield watch
     learnt = call_learning.learn(watch)
     notes = (
@@ -92,12 +92,14 @@ def add(target: Target, id: str, by: By, login: Json | None = None) -> None:
                 )
         for end in (call.called, call.caller):
             if end.id not in rows:
-                rows[end.id] = end.row or _save(end, target, by, login if end == wanted[0].called else {})
+                rows[end.id] = end.row or _save_called_service(
+                    end, target, by, login if end == wanted[0].called else {}
+                )
         add_dependency(rows[call.caller.id], rows[call.called.id])
 
 
 def add_all(target: Target, by: By, only: Callable[[Call], bool] = bool) -> list[str]:
-    """A service that needs a login gets a check of its port. Returns why the rest is not added."""
+    """Adds all suggested calls, and returns why any failed. A service that needs a login gets a port check."""
     problems: list[str] = []
     tried: set[str] = set()
     while call := next((call for call in offers(target) if call.id not in tried and only(call)), None):
@@ -109,8 +111,8 @@ def add_all(target: Target, by: By, only: Callable[[Call], bool] = bool) -> list
     return problems
 
 
-def _save(end: End, beside: Target, by: By, login: Json | None) -> Target:
-    """A server that fails its usual check gets one of its port, unless a person can mend that with a login."""
+def _save_called_service(end: End, beside: Target, by: By, login: Json | None) -> Target:
+    """Adds one end of a call as a service. If its usual check fails and no login can help, only its port is checked."""
     assert end.document
     place = {"environment": beside.environment.name} | team_choice.of_service(beside)
     document, connection = end.document | place, end.document.get("connection", {})
@@ -123,7 +125,7 @@ def _save(end: End, beside: Target, by: By, login: Json | None) -> Target:
 
 
 def save_found(document: Json, by: By, *, force: bool) -> Target:
-    """Leaves out a driver that is refused, as for a process of another user. Raises BadInput."""
+    """Saves a discovered service, without its driver if that is refused. Raises BadInput."""
     try:
         return save_target(document, by=by, force=force)
     except BadInput as error:

@@ -17,8 +17,8 @@ _known: ContextVar[dict[Any, Any] | None] = ContextVar("known", default=None)
 
 
 @contextmanager
-def remembered(names: Collection[str] = (), environment: str = "") -> Iterator[None]:
-    """While this lasts, `named` and `dependents` ask the database once for each service: a page asks many times.
+def cache_lookups(names: Collection[str] = (), environment: str = "") -> Iterator[None]:
+    """Caches the lookups of services by name and of dependents, since a page repeats them many times.
 
     The services with these `names` in `environment` are read together.
     """
@@ -29,7 +29,7 @@ def remembered(names: Collection[str] = (), environment: str = "") -> Iterator[N
         _known.reset(before)
 
 
-def _once(key: Any, ask: Callable[[], Any]) -> Any:
+def _cached(key: Any, ask: Callable[[], Any]) -> Any:
     known = _known.get()
     if known is None:
         return ask()
@@ -39,25 +39,25 @@ def _once(key: Any, ask: Callable[[], Any]) -> Any:
 
 
 def complete() -> models.QuerySet[Target]:
-    """Services with all that `to_engine` reads."""
+    """Returns a query of the visible services, with all that `to_engine` reads prefetched."""
     services: models.QuerySet[Target] = Target.objects.select_related("environment")
     return services.prefetch_related("nodes", "depends_on")
 
 
 def all_named(names: Collection[str], environment: str) -> list[Target]:
-    """The services that these names mean in the environment, with their nodes."""
+    """Returns the services that these names mean in the environment, with their nodes."""
     return list(services_in(environment, names, complete()).values()) if names else []
 
 
-def named(name: str, environment: str) -> Target | None:
-    """The service that the name means in the environment, with its nodes."""
-    found: list[Target] = _once((environment, name), lambda: all_named([name], environment))
+def service_named(name: str, environment: str) -> Target | None:
+    """Returns the service that the name means in the environment, with its nodes, or None."""
+    found: list[Target] = _cached((environment, name), lambda: all_named([name], environment))
     return found[0] if found else None
 
 
 def find_beside(text: str, environment: str = "", where: str = "") -> Target | None:
-    """As `named`, but a user may also write `ENVIRONMENT/NAME`. Raises BadInput if the name is ambiguous."""
-    service: Target | None = named(text, environment) or _once(
+    """Finds a service by `NAME` in the environment, or by `ENVIRONMENT/NAME`. Raises BadInput if ambiguous."""
+    service: Target | None = service_named(text, environment) or _cached(
         text, lambda: find_row(complete(), text, where=where)
     )
     return service
@@ -65,14 +65,14 @@ def find_beside(text: str, environment: str = "", where: str = "") -> Target | N
 
 @transaction.atomic
 def add_dependency(caller: Target, called: Target) -> None:
-    """Raises BadInput if that would connect two services of one name."""
+    """Makes `caller` depend on `called`. Raises BadInput if that would connect two services of one name."""
     caller.depends_on.add(called)
     refuse_namesakes()
 
 
 def dependents(target: Target) -> list[Target]:
-    """The services that need `target` to do their work, directly or through others; the nearest first."""
-    return list(_once(target.pk, lambda: _dependents(target)))
+    """Returns the services that need `target`, directly or through others, the nearest first."""
+    return list(_cached(target.pk, lambda: _dependents(target)))
 
 
 def _dependents(target: Target) -> list[Target]:
@@ -82,7 +82,7 @@ def _dependents(target: Target) -> list[Target]:
 
 
 def dependencies(target: Target) -> list[Target]:
-    """The services that `target` needs, directly or through others; the nearest first."""
+    """Returns the services that `target` needs, directly or through others, the nearest first."""
     found = [target]
     for service in found:
         found += [other for other in complete().filter(needed_by=service) if other not in found]
@@ -90,7 +90,7 @@ def dependencies(target: Target) -> list[Target]:
 
 
 def needed_by(beside: Target | None = None) -> dict[int, list[int]]:
-    """The arrows of the map: for the key of each service, those of the services that need it directly.
+    """Returns the keys of each service's direct callers, by its key.
 
     With `beside`, callers are left out that a run on this service could not tell from a namesake.
     """
@@ -106,7 +106,7 @@ def needed_by(beside: Target | None = None) -> dict[int, list[int]]:
 
 
 def dependent_keys(key: int, arrows: Mapping[int, list[int]]) -> list[int]:
-    """The keys of `dependents`, by the `arrows` of `needed_by`."""
+    """Returns all keys that the `arrows` lead to from `key`, directly or through others, the nearest first."""
     reached, nearest = {key}, [key]
     order = []
     while nearest:
@@ -117,11 +117,13 @@ def dependent_keys(key: int, arrows: Mapping[int, list[int]]) -> list[int]:
 
 
 def watched_by(experiment: Experiment, target: Target) -> list[EngineTarget]:
-    """The services that a run watches besides `target`: its dependents, unless left out, and those named.
+    """Returns the services that a run watches besides `target`: its dependents and those that it names.
 
-    Raises BadInput where a name is unknown.
+    Raises BadInput for an unknown name.
     """
-    known = {name: other for name in experiment.watched if (other := named(name, target.environment.name))}
+    known = {
+        name: other for name in experiment.watched if (other := service_named(name, target.environment.name))
+    }
     if missing := [name for name in experiment.watched if name not in known]:
         raise BadInput([Problem("watch", f"Unknown service “{name}”.") for name in missing])
     found = dependents(target) if experiment.watches_dependents else []
@@ -131,7 +133,7 @@ def watched_by(experiment: Experiment, target: Target) -> list[EngineTarget]:
 
 
 def needed_first(documents: list[Any]) -> list[Any]:
-    """The documents in an order in which each follows those that its `depends_on` names, where there is one."""
+    """Sorts service documents so that each follows those that it depends on, as far as cycles allow."""
     ordered, waiting = [], documents
     while waiting:
         names = {str(document.get("name")) for document in waiting if isinstance(document, Mapping)}

@@ -21,7 +21,7 @@ from engine.inspection.discovery import free_name
 from engine.parameters import build, privileges
 from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
-from engine.target import host_logins, identity, urls
+from engine.target import host_logins, normalize_address, urls
 from engine.target.connection import Connection
 
 PODS = ("workload", "port", "server", "kubeconfig")  # with the namespace, these tell selectors of pods apart
@@ -107,7 +107,7 @@ def service_ids_by_identity() -> dict[str, int]:
     for target, listen, upstream, aliases, control, params, selector in rows:
         node = EngineNode("", listen, upstream, control, params)
         for key in (*_keys(EngineTarget("", (node,), selector=selector)), node.own_address, *aliases):
-            owners[identity(key)] = target
+            owners[normalize_address(key)] = target
     owners.pop("", None)
     return owners
 
@@ -115,7 +115,7 @@ def service_ids_by_identity() -> dict[str, int]:
 def _keys(service: EngineTarget) -> list[str]:
     """Those of its nodes. A selector finds workers under other drivers than discovery does, so it counts too."""
     service = backends.by_address(service)
-    keys = [identity(node.key) for node in service.nodes]
+    keys = [normalize_address(node.key) for node in service.nodes]
     if (pods := service.selector.get("kubernetes", {})).get(
         "workload"
     ):  # a manifest has no addresses of pods

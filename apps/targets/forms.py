@@ -213,7 +213,7 @@ class TargetForm(ObjectivesForm, ConnectionSections):
         given["logs"] = "\n".join(described.log_files) if described else ""
         super().__init__(data, initial=given)
         self._is_stored = instance is not None
-        labels = {name: kinds.of(name).label or name for name in probes.kinds()}
+        labels = {name: kinds.facts_of(name).label or name for name in probes.kinds()}
         self.fields["kind"].choices = sorted(labels.items(), key=lambda choice: choice[1].casefold())
         self.fields["kind"].initial = "http"  # what most people have
         connection = dump(proposed.connection) if proposed else instance.connection if instance else None

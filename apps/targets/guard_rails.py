@@ -52,7 +52,7 @@ def why_too_long(duration: float, environment: Environment) -> str:
 
 def why_not_at(moment: datetime, environment: Environment) -> str:
     """Why no run may start at that time; "" where one may."""
-    window = hours.window(environment.hours)
+    window = hours.parse_window(environment.hours)
     if window is None or window.holds(moment.astimezone(ZoneInfo(environment.timezone))):
         return ""
     return f"Environment {environment.name} allows runs only {environment.hours} ({environment.timezone})."

@@ -11,7 +11,7 @@ NEUTRAL = re.compile(r"hidden-service-\d+")
 
 
 def neutral(key: int | str) -> str:
-    """With the number in the address of the service's page, so that an administrator finds it."""
+    """Returns the name that stands for a hidden service. It has the key, so that an administrator finds it."""
     return f"hidden-service-{key}"
 
 
@@ -29,11 +29,11 @@ class Known:
 
 
 def known() -> Known:
-    """One query for a request."""
-    return once(Known, _known)
+    """Returns which services the present reader sees, and which are hidden. It asks once for each request."""
+    return once(Known, _read_visibility)
 
 
-def _known() -> Known:
+def _read_visibility() -> Known:
     teams = {place.team for place in current().seen or ()}  # a role in a team always includes reading
     with everything():
         rows = list(Target.objects.order_by().values_list("pk", "name", "team"))
@@ -43,7 +43,7 @@ def _known() -> Known:
 
 
 def is_hidden(key: int | None, team: int | None) -> bool:
-    """A service that was deleted stays with the `team` that it had."""
+    """Returns whether the reader may not see the service. A deleted one stays with the `team` that it had."""
     if key in known().existing:
         return key not in known().seen
     places = current().seen
@@ -51,6 +51,6 @@ def is_hidden(key: int | None, team: int | None) -> bool:
 
 
 def as_team_of(target: Target) -> AbstractContextManager[None]:
-    """For what goes to people without a login: they see what a viewer in the team of the service sees."""
+    """Returns a context that sees only what a viewer in the service's team sees, as shared output must."""
     places = frozenset({Place(target.team_id)})
     return seeing(Sight(places, places, frozenset()))

@@ -125,7 +125,7 @@ class _Uses:
         """
         own = {key for key, (place, _) in self.services.items() if place == environment}
         mapped, refused = self._add_dependencies(own), set[int]()
-        used = self._add_named(mapped | _ends(self._of_experiments, own))
+        used = self._add_named(mapped | _arrow_targets(self._of_experiments, own))
         while callers := [
             start
             for start, to in self._arrows
@@ -141,14 +141,14 @@ class _Uses:
         return used
 
     def _add_dependencies(self, keys: set[int]) -> set[int]:
-        while more := _ends(self._arrows, keys) - keys:
+        while more := _arrow_targets(self._arrows, keys) - keys:
             keys = keys | more
         return keys
 
     def _add_named(self, keys: set[int]) -> set[int]:
         """Adds the services that these depend on directly, or that their journeys call."""
-        return (keys | _ends([*self._arrows, *self._of_journeys], keys)) & self.services.keys()
+        return (keys | _arrow_targets([*self._arrows, *self._of_journeys], keys)) & self.services.keys()
 
 
-def _ends(arrows: Iterable[tuple[int, int]], starts: Collection[int]) -> set[int]:
+def _arrow_targets(arrows: Iterable[tuple[int, int]], starts: Collection[int]) -> set[int]:
     return {end for start, end in arrows if start in starts}

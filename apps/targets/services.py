@@ -15,13 +15,13 @@ from apps.audit import versions
 from apps.rights import By
 from apps.targets import backends, guard_rails, uses
 from apps.targets.dependencies import all_named as all_named
+from apps.targets.dependencies import cache_lookups as cache_lookups
 from apps.targets.dependencies import complete as complete
 from apps.targets.dependencies import dependent_keys as dependent_keys
 from apps.targets.dependencies import dependents as dependents
-from apps.targets.dependencies import named as named
 from apps.targets.dependencies import needed_by as needed_by
 from apps.targets.dependencies import needed_first
-from apps.targets.dependencies import remembered as remembered
+from apps.targets.dependencies import service_named as service_named
 from apps.targets.dependencies import watched_by as watched_by
 from apps.targets.documents import placement
 from apps.targets.documents.reading import KEYS as KEYS
@@ -44,7 +44,7 @@ from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
 from engine.target import host_logins, why_too_many_nodes
 from engine.target.connection import Connection
-from engine.target.entry import connection_at
+from engine.target.entry import entry_connection
 
 
 class Change(NamedTuple):
@@ -125,7 +125,7 @@ def save_target(
         nodes = NodeChange()
     with nodes.examined(force=force):
         try:
-            with versions.saving(instance, version):
+            with versions.lock_unless_stale(instance, version):
                 former_name = _stored_name(instance)
                 with nullcontext() if may_break or not instance else uses.refusing_breaks(instance):
                     target = store(described, own, instance, str(by), former_names or {})
@@ -230,7 +230,7 @@ def _privileges(described: EngineTarget, instance: Target | None) -> list[Privil
     ):
         taken += privileges(described.connection, "connection")
     if described.entry and (instance is None or described.entry != instance.entry):
-        own = privileges(connection_at(described.entry, Connection()))
+        own = privileges(entry_connection(described.entry, Connection()))
         taken += [replace(privilege, where="entry") for privilege in own]
     if instance:  # unlike a secret, the stored CA file is sent nowhere, so it may stay when the rest changes
         taken = [p for p in taken if (p.kind, p.name) != ("ca", instance.connection.get("ca"))]
@@ -303,7 +303,7 @@ def remove_target(target: Target, by: By = "", postponed: list[NodeChange] | Non
 def refuse_deletion(target: Target) -> None:
     """Raises Refused with all that a user must do before the service can be deleted."""
     refuse_during_run(target)
-    usage, runs = uses.of(target), target.runs.listed().count()
+    usage, runs = uses.uses_of(target), target.runs.listed().count()
     # An experiment that the user can't change does not keep the service. It becomes invalid instead.
     keeping = (use for use in usage.listed if use.keeps_service)
     needed = [use for use in keeping if type(use.row).objects.filter(pk=use.row.pk).exists()]

@@ -71,29 +71,29 @@ class WouldBreak(InUse):
     """A change was not saved, because it would break these `uses`."""
 
 
-def of(target: Target) -> Uses:
-    """Names only those that the reader sees."""
-    return _as_seen(_find(target))
+def uses_of(target: Target) -> Uses:
+    """Returns what depends on the service. It names what the reader sees, and only counts the rest."""
+    return _split_by_visibility(_find_uses(target))
 
 
 @contextmanager
 def refusing_breaks(target: Target) -> Iterator[None]:
     """Raises WouldBreak if the change within breaks something that worked. Use it in a transaction."""
-    former_team, working = target.team_id, {use.row for use in _find(target) if not use.problem}
+    former_team, working = target.team_id, {use.row for use in _find_uses(target) if not use.problem}
     yield
     moved = target.team_id != former_team
     after = [
-        use._replace(problem=use.problem or _left_behind(use, target)) if moved else use
-        for use in _find(target)
+        use._replace(problem=use.problem or _problem_after_team_move(use, target)) if moved else use
+        for use in _find_uses(target)
     ]
     if broken := [use for use in after if use.problem and use.row in working]:
-        usage = _as_seen(broken)
+        usage = _split_by_visibility(broken)
         cause = f" {usage.listed[0].problem}" if usage.listed else ""
         message = f"{target.name} not saved: the change would break what depends on it.{cause}"
         raise WouldBreak(message, "Change those first, or use `force`.", usage)
 
 
-def _left_behind(use: Use, target: Target) -> str:
+def _problem_after_team_move(use: Use, target: Target) -> str:
     """Returns what the move of the service to another team does to this use, or ""."""
     if use.noun == "schedule":
         user = User.objects.filter(username=use.row.created_by).first()
@@ -103,7 +103,7 @@ def _left_behind(use: Use, target: Target) -> str:
     return "" if is_kept else f"Its team no longer sees {target.name}."
 
 
-def _as_seen(found: Sequence[Use]) -> Uses:
+def _split_by_visibility(found: Sequence[Use]) -> Uses:
     with all_that_is_seen():
         seen = {
             row
@@ -116,16 +116,18 @@ def _as_seen(found: Sequence[Use]) -> Uses:
     return Uses(listed, len(found) - len(listed))
 
 
-def _rows(label: str) -> Any:
-    """The other apps import this one, so their models are looked up."""
+def _manager_of(label: str) -> Any:
+    """Returns the manager of a model by its label, since the other apps import this one."""
     return apps.get_model(label).objects
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def experiments_of(key: int) -> list[Any]:
     """Returns the experiments whose newest version names the service with this key, also the archived ones."""
-    newest = _rows("experiments.ExperimentVersion").filter(experiment=OuterRef("pk")).order_by("-number")
-    rows = _rows("experiments.Experiment").listed()
+    newest = (
+        _manager_of("experiments.ExperimentVersion").filter(experiment=OuterRef("pk")).order_by("-number")
+    )
+    rows = _manager_of("experiments.Experiment").listed()
     references = rows.values_list("pk", Subquery(newest.values("references")[:1]))
     naming = [pk for pk, keys in references if key in (keys or {}).get("services", {}).values()]
     rows = rows.filter(Q(pk__in=naming) | Q(target=key)).select_related("target")
@@ -133,13 +135,13 @@ def experiments_of(key: int) -> list[Any]:
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
-def _find(target: Target) -> list[Use]:
-    stored = _rows("journeys.Journey").exclude(target=target).select_related("target")
+def _find_uses(target: Target) -> list[Use]:
+    stored = _manager_of("journeys.Journey").exclude(target=target).select_related("target")
     journeys = [journey for journey in stored if target.pk in journey.services.values()]
-    experiments = list(_experiments(target, {journey.target for journey in journeys}))
+    experiments = list(_uses_by_experiments(target, {journey.target for journey in journeys}))
     return [
         *experiments,
-        *_schedules(target, experiments),
+        *_uses_by_schedules(target, experiments),
         *(
             Use(
                 row,
@@ -152,18 +154,18 @@ def _find(target: Target) -> list[Use]:
             )
             for row in journeys
         ),
-        *_lists_of_tests(target),
-        *_destinations(target),
-        *_status_pages(target),
-        *_heartbeats(target),
+        *_uses_by_lists(target),
+        *_uses_by_destinations(target),
+        *_uses_by_status_pages(target),
+        *_uses_by_heartbeats(target),
     ]
 
 
-def _experiments(target: Target, with_journey: set[Target]) -> Iterator[Use]:
-    """`with_journey` are the services that have a stored journey which uses `target`."""
-    roles = {row: _role(row, target) for row in experiments_of(target.pk)}
+def _uses_by_experiments(target: Target, with_journey: set[Target]) -> Iterator[Use]:
+    """Yields the experiments that use `target`, also through a stored journey of the services `with_journey`."""
+    roles = {row: _role_in_experiment(row, target) for row in experiments_of(target.pk)}
     for service in with_journey:
-        called = _rows("experiments.Experiment").listed().filter(target__in=dependencies(service))
+        called = _manager_of("experiments.Experiment").listed().filter(target__in=dependencies(service))
         for row in (*experiments_of(service.pk), *called.select_related("target")):
             if row not in roles and _sends_journeys(row, service):
                 roles[row] = f"runs a journey that uses {target.name}", False
@@ -182,7 +184,7 @@ def _experiments(target: Target, with_journey: set[Target]) -> Iterator[Use]:
             )
 
 
-def _role(experiment: Any, target: Target) -> tuple[str, bool]:
+def _role_in_experiment(experiment: Any, target: Target) -> tuple[str, bool]:
     """Returns what the experiment does with the service, and whether that is a fault on its nodes."""
     name = target.name
     if experiment.target_id == target.pk:
@@ -191,7 +193,7 @@ def _role(experiment: Any, target: Target) -> tuple[str, bool]:
         definition = Definition.from_dict(experiment.document)
         if name in definition.fault_services:
             return f"injects a fault into {name}", True
-        if name in destinations.services(definition):
+        if name in destinations.called_services(definition):
             return f"injects a fault into calls to {name}", False
         if name in definition.journey_services:
             return f"has a journey that uses {name}", False
@@ -206,9 +208,11 @@ def _sends_journeys(experiment: Any, service: Target) -> bool:
     return False
 
 
-def _schedules(target: Target, experiments: Sequence[Use]) -> Iterator[Use]:
+def _uses_by_schedules(target: Target, experiments: Sequence[Use]) -> Iterator[Use]:
     by_experiment = {use.row.pk: use for use in experiments}
-    rows = _rows("schedules.Schedule").filter(Q(experiment__target=target) | Q(experiment__in=by_experiment))
+    rows = _manager_of("schedules.Schedule").filter(
+        Q(experiment__target=target) | Q(experiment__in=by_experiment)
+    )
     for row in rows.select_related("experiment__target"):
         started = by_experiment.get(row.experiment_id)
         whole = "runs the application's tests" if row.test_list_id else "starts an assessment"
@@ -218,18 +222,20 @@ def _schedules(target: Target, experiments: Sequence[Use]) -> Iterator[Use]:
             row, "schedule", url, role, team, row.problem, keeps, "" if keeps else "It starts no more runs."
         )
     names_target = Q(service=target) | Q(dependency=target) | Q(experiment__in=by_experiment)
-    tests = _rows("assessments.ListedTest").listed().filter(names_target).exclude(test_list__entry=target)
-    of_lists = _rows("schedules.Schedule").filter(test_list__in=tests.values("test_list"))
+    tests = (
+        _manager_of("assessments.ListedTest").listed().filter(names_target).exclude(test_list__entry=target)
+    )
+    of_lists = _manager_of("schedules.Schedule").filter(test_list__in=tests.values("test_list"))
     for row in of_lists.select_related("experiment__target"):
         url, team = reverse("schedules:edit", args=[row.pk]), row.experiment.target.team_id
         effect = "It goes on without these tests."
         yield Use(row, "schedule", url, f"runs tests with {target.name}", team, after_deletion=effect)
 
 
-def _lists_of_tests(target: Target) -> Iterator[Use]:
+def _uses_by_lists(target: Target) -> Iterator[Use]:
     """Yields the service's own list, and each other list that has one of chaosboard's tests about the service."""
     needing = Q(test_list__entry=target) | Q(service=target) | Q(dependency=target)
-    tests = _rows("assessments.ListedTest").listed().filter(needing).select_related("test_list__entry")
+    tests = _manager_of("assessments.ListedTest").listed().filter(needing).select_related("test_list__entry")
     for row, own in groupby(tests.order_by("test_list", "pk"), lambda test: test.test_list):
         with as_team_of(row.entry):
             titles = [f"“{test.title}”" for test in own]
@@ -239,8 +245,8 @@ def _lists_of_tests(target: Target) -> Iterator[Use]:
         yield Use(row, "application", row.get_absolute_url(), role, row.entry.team_id, after_deletion=effect)
 
 
-def _destinations(target: Target) -> Iterator[Use]:
-    routes = _rows("notifications.Route")
+def _uses_by_destinations(target: Target) -> Iterator[Use]:
+    routes = _manager_of("notifications.Route")
     for row in routes.filter(targets=target).prefetch_related("targets"):
         is_alone = len(row.targets.all()) == 1
         effect = (
@@ -252,15 +258,15 @@ def _destinations(target: Target) -> Iterator[Use]:
         )
 
 
-def _status_pages(target: Target) -> Iterator[Use]:
-    for row in _rows("status.StatusPage").filter(targets=target).prefetch_related("services"):
+def _uses_by_status_pages(target: Target) -> Iterator[Use]:
+    for row in _manager_of("status.StatusPage").filter(targets=target).prefetch_related("services"):
         effect = "It shows no service any more." if len(row.services.all()) == 1 else ""
         url = reverse("status:edit", args=[row.pk])
         yield Use(row, "status page", url, f"shows {target.name}", row.team_id, after_deletion=effect)
 
 
-def _heartbeats(target: Target) -> Iterator[Use]:
+def _uses_by_heartbeats(target: Target) -> Iterator[Use]:
     effect = "It is deleted, and its URL answers 404."
-    for row in _rows("monitors.Heartbeat").filter(target=target).select_related("target"):
+    for row in _manager_of("monitors.Heartbeat").filter(target=target).select_related("target"):
         url = reverse("monitors:edit_heartbeat", args=[row.pk])
         yield Use(row, "heartbeat", url, "monitors a job", target.team_id, after_deletion=effect)

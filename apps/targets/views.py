@@ -74,7 +74,7 @@ def _edit(request: HttpRequest, target: Target | None) -> HttpResponse:
         "target": target,
         "by_hand": target or proposed or form.is_bound,
         "access": access,
-        "uses": uses.of(target) if target else None,
+        "uses": uses.uses_of(target) if target else None,
     }
     return render(request, "targets/edit.html", context, status=status)
 
@@ -94,7 +94,7 @@ def save(request: HttpRequest, form: TargetForm, target: Target | None = None) -
             from_form=True,
             former_names={row.cleaned_data["name"]: row.initial["name"] for row in form.rows if row.initial},
             may_break="break" in request.POST,
-            version=versions.sent_by(request),
+            version=versions.posted_version(request),
         )
     except versions.Stale:
         raise
@@ -142,7 +142,7 @@ def check(request: HttpRequest, pk: int) -> HttpResponse:
 @page
 def delete(request: HttpRequest, pk: int) -> HttpResponse:
     target = get_object_or_404(_targets(), pk=pk)
-    usage = uses.of(target)
+    usage = uses.uses_of(target)
     runs = (
         target.runs.listed().values_list("archived").order_by("archived").annotate(Count("pk", distinct=True))
     )

@@ -41,7 +41,7 @@ def settings(request: HttpRequest) -> HttpResponse:
         saved = form.save(commit=False)
         saved.since = timezone.now()  # summaries due before are not sent
         try:
-            with versions.saving(saved if saved.pk else None, versions.sent_by(request)):
+            with versions.lock_unless_stale(saved if saved.pk else None, versions.posted_version(request)):
                 saved.save()
         except versions.Stale:
             status = 409

@@ -47,7 +47,7 @@ def follow(case: Case, folder: Path, kept: Path) -> bool:
 
 
 def _advice(case: Case, result: Result, store: Json) -> Advice:
-    given = remedies.for_run(result, store["kind"], [node["name"] for node in store["nodes"]])
+    given = remedies.advise_on_run(result, store["kind"], [node["name"] for node in store["nodes"]])
     advice = next((each for each in given if each.changes and each.changes[0].setting == case.setting), None)
     assert advice, f"No advice names {case.setting}: {given}"
     assert all(change.current for change in advice.changes), f"A setting was not read: {advice.as_fix}"

@@ -28,7 +28,7 @@ class Stack:
         self.env = {"PATH": f"{os.defpath}:/usr/sbin:/usr/local/bin", "LANG": "C.UTF-8", "HOME": str(folder)}
         folder.chmod(0o755)
         self._holder = subprocess.Popen(["unshare", "--net", "sleep", "infinity"], start_new_session=True)
-        until(lambda: self._holder.poll() is not None or networks.elsewhere(self._holder.pid))
+        until(lambda: self._holder.poll() is not None or networks.is_in_other_network(self._holder.pid))
         if self._holder.returncode is not None:
             raise SetupError("Can't create a network namespace. Run the bench as root.")
         self.namespace = f"/proc/{self._holder.pid}/ns/net"
@@ -95,7 +95,7 @@ class Stack:
 
     def close(self) -> None:
         """Ends all processes in the namespace, since a restarted node has a new pid and parent."""
-        namespace = networks.number(self._holder.pid)
+        namespace = networks.namespace_inode(self._holder.pid)
         number = signal.SIGTERM  # lets PostgreSQL remove its shared memory
         while left := [process for process in psutil.process_iter() if _runs_in(process, namespace)]:
             for process in left:

@@ -22,7 +22,7 @@ def defects(journal: Path) -> list[Finding]:
     stored = [json.loads(file.read_text()) for file in files]
     tries = [Try(one["step"], one["run"], Result.from_dict(one["result"]), one["took"]) for one in stored]
     plan = Plan.from_dict(json.loads((journal / "plan.json").read_text()))
-    return list(reporting.report(plan, tries).defects)
+    return list(reporting.build_report(plan, tries).defects)
 
 
 def lines(finding: Finding) -> Iterator[str]:

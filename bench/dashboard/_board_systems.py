@@ -40,7 +40,7 @@ def clusters(state: Path) -> Iterator[dict[str, Cluster]]:
     finally:
         for cluster in clusters_by_name.values():
             cluster.stop()
-        processes.stop(processes.marked(state))
+        processes.stop(processes.find_processes(state))
 
 
 def run_of(document: dict[str, Any]) -> Run:

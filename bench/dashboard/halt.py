@@ -139,7 +139,7 @@ class Bench:
 
     def command_without_redis(self) -> Callable[[], object]:
         """Halts while the process of Redis is paused."""
-        (redis,) = [p for p in processes.marked(self.board.state) if processes.part(p) == "redis"]
+        (redis,) = [p for p in processes.find_processes(self.board.state) if processes.part(p) == "redis"]
         order = self.command()
 
         def ordered() -> None:

@@ -48,7 +48,7 @@ def servers(folder: Path) -> Iterator[Spawn]:
         environ = {"PATH": os.defpath, "HOME": str(folder), "LC_ALL": "C.UTF-8", **variables}
         with open(folder / f"{name}.log", "ab") as log:
             # As a start script does, the shell leaves the server without a parent.
-            command = ["sh", "-c", '"$@" &', "sh", *rights.unprivileged(argv)]
+            command = ["sh", "-c", '"$@" &', "sh", *rights.without_root(argv)]
             streams = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
             subprocess.run(command, cwd=folder, env=environ, start_new_session=True, check=True, **streams)
 

@@ -46,7 +46,7 @@ def measure(kind: str) -> bool:
     print(f"{kind}: files are in {folder}", flush=True)
     started = importlib.import_module(f"bench.failover.{kind}").started
     try:
-        with started(rights.give(folder / "servers")) as system:
+        with started(rights.give_to_nobody(folder / "servers")) as system:
             result, outage = _run(Board(folder / "state"), system, folder)
     finally:
         clear(folder / "state")

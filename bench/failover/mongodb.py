@@ -47,11 +47,11 @@ def _forked(folder: Path) -> Iterator[None]:
 def started(folder: Path) -> Iterator[System]:
     nodes = [f"127.0.0.1:{port}" for port in MEMBERS.values()]
     (folder / "key").write_text(secrets.token_hex(32))
-    rights.give(folder / "key").chmod(0o400)
+    rights.give_to_nobody(folder / "key").chmod(0o400)
     with _forked(folder), servers(folder) as spawn:
         for name, port in MEMBERS.items():
             (folder / name).mkdir()
-            rights.give(folder / name)
+            rights.give_to_nobody(folder / name)
             (folder / f"{name}.conf").write_text(SETTINGS.format(name=name, port=port, folder=folder))
             spawn(name, MONGOD.get(), "--config", str(folder / f"{name}.conf"))
         until(lambda: all(map(_hello, MEMBERS.values())))

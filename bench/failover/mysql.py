@@ -69,7 +69,7 @@ def started(folder: Path) -> Iterator[System]:
         for name, port in PORTS.items():
             (folder / f"{name}.cnf").write_text(SETTINGS.format(folder=folder, name=name, port=port))
             command = MYSQL.get(), f"--defaults-file={folder / name}.cnf"
-            initialize = rights.unprivileged([*command, "--initialize-insecure"])
+            initialize = rights.without_root([*command, "--initialize-insecure"])
             subprocess.run(initialize, cwd=folder, capture_output=True, check=True)
             spawn(name, *command)
         until(lambda: all(_done(port, "SELECT 1") for port in PORTS.values()))

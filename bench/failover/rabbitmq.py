@@ -67,7 +67,7 @@ def _get(path: str) -> Any:
 
 
 def _environ(home: Path, port: int) -> dict[str, str]:
-    rights.give(home)
+    rights.give_to_nobody(home)
     (home / "rabbitmq.conf").write_text(f"{SETTINGS}\nmanagement.tcp.port = {port + 10000}\n")
     (home / "plugins").write_text("[rabbitmq_management].\n")
     return {

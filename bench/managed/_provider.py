@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from bench.shared import network
-from engine.lab.rights import give, unprivileged
+from engine.lab.rights import give_to_nobody, without_root
 from engine.stores.postgres.lab import HBA_CONF, POSTGRES, connect
 
 NAME, PORT = "orders.cloud.test", 5432
@@ -58,7 +58,7 @@ class Provider:
     def instance(self, *, is_synchronous: bool) -> Iterator[None]:
         """Starts a new primary with its standby."""
         with tempfile.TemporaryDirectory(dir="/tmp") as folder:
-            self._folder, self.address = give(Path(folder)), PRIMARY
+            self._folder, self.address = give_to_nobody(Path(folder)), PRIMARY
             try:
                 self._run("initdb", PRIMARY, "-U", "postgres", "-A", "trust", "--no-sync", "--no-locale")
                 (self._folder / PRIMARY / "pg_hba.conf").write_text(HBA_CONF, encoding="utf-8")
@@ -110,7 +110,7 @@ class Provider:
 
     def _run(self, program: str, host: str, *flags: str) -> None:
         argv = [str(Path(POSTGRES.get()).parent / program), "-D", str(self._folder / host), *flags]
-        inside = self._spaces[host].command(unprivileged(argv))
+        inside = self._spaces[host].command(without_root(argv))
         subprocess.run(inside, check=True, stdout=subprocess.DEVNULL, cwd=self._folder)
 
 

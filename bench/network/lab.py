@@ -97,7 +97,7 @@ def main() -> int:
     if why := namespaces.why_not(root):
         raise SystemExit(why)
     if not root:
-        namespaces.become_root_of_my_own()
+        namespaces.enter_new_user_namespace()
     print(f"lab, {'with' if root else 'without'} root, load {os.getloadavg()[0]:.1f}:", flush=True)
     with lab() as ours, cable() as plain:
         good = throughput(ours, plain, arguments.rounds)

@@ -35,7 +35,7 @@ def run_sites(root: Path, folder: Path, database: str) -> Iterator[list[Path]]:
     with ExitStack() as stack:
         redis, url = parts.bundled_redis(folder)
         keeper = Keeper(redis, folder, root, {}, lambda _line: None)
-        stack.callback(lambda: processes.stop(processes.marked(folder)))
+        stack.callback(lambda: processes.stop(processes.find_processes(folder)))
         until(lambda: _is_up(keeper))
         first, second = (Deployment(folder / name, database, url, root) for name in "ab")
         _manage(first, "migrate", "--skip-checks")
@@ -77,7 +77,7 @@ def _start_parts(stack: ExitStack, site: Deployment, names: set[str]) -> None:
     (port,) = ports.choose(1)
     environ = site.environ | {"PORT": str(port), PORTS: os.environ[PORTS]}
     site.state.mkdir(mode=0o700, parents=True, exist_ok=True)
-    stack.callback(lambda: processes.stop(processes.marked(site.state)))
+    stack.callback(lambda: processes.stop(processes.find_processes(site.state)))
     for name in names:
         with (site.logs / name).open("wb") as log:
             command = [sys.executable, "manage.py", "part", name]
@@ -85,4 +85,4 @@ def _start_parts(stack: ExitStack, site: Deployment, names: set[str]) -> None:
         stack.callback(part.kill)  # it has no mark while it starts
     until(lambda: all(ready((site.logs / name).read_text()) for name, ready in READY.items()), START_TIMEOUT)
     until(lambda: not ports.free(port), START_TIMEOUT)
-    assert {*map(processes.part, processes.marked(site.state))} == names
+    assert {*map(processes.part, processes.find_processes(site.state))} == names

@@ -49,7 +49,7 @@ class Figure:
 
 
 def members(command: Command, state: Path) -> dict[psutil.Process, str]:
-    found = {psutil.Process(command.process.pid), *processes.marked(state)}
+    found = {psutil.Process(command.process.pid), *processes.find_processes(state)}
     return {process: processes.part(process) or "supervisor" for process in found}
 
 
@@ -177,7 +177,9 @@ def memory_of_up(root: Path, state: Path) -> Figure:
 def memory_of_sites(root: Path, folder: Path, database: str) -> Figure:
     with _sites.run_sites(root, Path(tempfile.mkdtemp(dir=folder)), database) as states:
         time.sleep(SETTLE)
-        return memory({each: processes.part(each) for state in states for each in processes.marked(state)})
+        return memory(
+            {each: processes.part(each) for state in states for each in processes.find_processes(state)}
+        )
 
 
 def measure_memory(root: Path, folder: Path, database: str, cases: Iterable[str]) -> dict[str, Figure]:

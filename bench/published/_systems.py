@@ -52,7 +52,7 @@ class MySql(Cluster):
     url = f"mysql://app:{mysql.PASSWORD}@127.0.0.1:3306/shop"
 
     def up(self) -> None:
-        rights.give(self.folder)
+        rights.give_to_nobody(self.folder)
         self._running = mysql.started(self.folder)
         self._running.__enter__()
 

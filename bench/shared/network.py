@@ -61,7 +61,7 @@ def _space(number: int) -> Space:
     argv = ["setpriv", "--pdeathsig=KILL", "unshare", "--net", "sleep", "infinity"]
     holder = subprocess.Popen(argv, start_new_session=True)
     space = Space(f"10.77.0.{number}", holder)
-    while not networks.elsewhere(holder.pid):
+    while not networks.is_in_other_network(holder.pid):
         if holder.poll() is not None:
             raise SystemExit("a network namespace could not be made")
         time.sleep(0.01)

@@ -19,7 +19,7 @@ from bench.shared.servers import waits_for
 from bench.verdicts._stall_monitor import StallMonitor
 from bench.verdicts.truth import MARGIN, Prober, Stop, measured
 from chaosboard import ports
-from engine.judge.availability.readings import of_node
+from engine.judge.availability.readings import node_readings
 from engine.judge.availability.recovery import outages
 from engine.probes import REGISTRY
 from engine.records.samples import load
@@ -94,7 +94,7 @@ def main() -> int:
     errors, missed, invented, disturbed = [], 0, 0, 0
     print("outages   counted   missed  invented   |measured - true|: median       max")
     for i, server in enumerate(servers):
-        seen = outages(of_node(samples, i))
+        seen = outages(node_readings(samples, i))
         calm = [
             stop
             for stop in happened[i]

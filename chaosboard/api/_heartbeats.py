@@ -82,7 +82,7 @@ def create(request: HttpRequest, pk: int) -> Any:
 )
 def update(request: HttpRequest, pk: int) -> Any:
     row, data = get_object_or_404(Heartbeat, pk=pk), body(request)
-    with versions.saving(row, take_version(data)):
+    with versions.lock_unless_stale(row, take_version(data)):
         return versions.with_versions([_heartbeats.save(row, data)])[0]
 
 

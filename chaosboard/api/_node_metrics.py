@@ -71,9 +71,9 @@ def get(
     request: HttpRequest, pk: int, period: Literal["hour", "day", "month", "quarter", "year"] = "day"
 ) -> Any:
     target = get_object_or_404(Target, pk=pk)
-    series, current = charts.of_period(target, period), _nodes.latest([pk])
+    series, current = charts.series_for_period(target, period), _nodes.latest([pk])
     changes = marks.role_changes(target, series)
-    roles = marks.roles(changes, series)
+    roles = marks.role_periods(changes, series)
     nodes = [
         {
             **lines,

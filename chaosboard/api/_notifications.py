@@ -87,7 +87,7 @@ def create(request: HttpRequest) -> Any:
 )
 def change(request: HttpRequest, pk: int) -> Any:
     route, given = get_object_or_404(Route, pk=pk), body(request, keys=PROPERTIES | VERSION)
-    with versions.saving(route, take_version(given)):
+    with versions.lock_unless_stale(route, take_version(given)):
         return _save(route, given)
 
 
@@ -104,7 +104,7 @@ def delete(request: HttpRequest, pk: int) -> Any:
 
 
 def _save(route: Route, given: Json) -> Route:
-    """Fills in the page's form, with names in place of keys. What is not given keeps its value."""
+    """Saves the destination through the page's form, with names in place of keys. Missing fields stay."""
     for key, value in given.items():
         if not isinstance(value, TYPES[PROPERTIES[key]["type"]]):
             raise BadInput([Problem(key, f"Send a JSON {PROPERTIES[key]['type']}.")])

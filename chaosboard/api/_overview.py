@@ -48,7 +48,7 @@ class Chosen(Schema):
     last: str = Field("", alias="to", description="the last day; by default today")
 
     def to_overview(self) -> overview.Overview:
-        return overview.of_period(self.period, self.first, self.last)
+        return overview.overview_for_period(self.period, self.first, self.last)
 
 
 class OverviewLink(Link):

@@ -59,13 +59,13 @@ def receive(request: HttpRequest, abort: bool = True) -> Any:
         isinstance(alert, dict) and isinstance(alert.get("labels", {}), dict) for alert in alerts
     ):
         raise BadInput([Problem("alerts", "must be a list of alerts, as Alertmanager sends them")])
-    received = [_alerts.of_webhook(alert) for alert in alerts if alert.get("status") in STATES]
+    received = [_alerts.read_webhook_alert(alert) for alert in alerts if alert.get("status") in STATES]
     aborted = []
     for run in Run.objects.filter(state__in=Run.ACTIVE).select_related("target", "version"):
         is_of_namesake = namesake_filter(run.target)
         sightings = [alert for alert in received if not is_of_namesake(alert["labels"])]
         involved, expect = _services_of(run), _expectations(run)
-        subjects = [_alerts.Subject.of(service) for service in involved]
+        subjects = [_alerts.Subject.from_service(service) for service in involved]
         scope = _alerts.Scope(subjects, dict(expect.alert_labels or ()), bool(expect.no_alerts))
         watched = _neutral_names(run, [service["name"] for service in involved])
         unexpected = [

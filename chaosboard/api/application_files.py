@@ -48,7 +48,7 @@ class Applied(Schema):
 
 @router.get("/export", response=ApplicationYaml, summary="The file of an application, without secrets")
 def export(request: HttpRequest, application: str, environment: str = "") -> Any:
-    return {"yaml": exporting.export(lookup.find(application, environment))}
+    return {"yaml": exporting.export_application(lookup.find(application, environment))}
 
 
 @router.post(

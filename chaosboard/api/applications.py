@@ -19,7 +19,7 @@ from apps.experiments.models import Experiment
 from apps.targets.models import Target
 from chaosboard.api.answers import VERSION, body, optional_body, request_schema, take_version
 from chaosboard.api.approvals import CONFIRM
-from chaosboard.api.assessments import OPTIONS, STARTED, started
+from chaosboard.api.assessments import OPTIONS, STARTED, answer_start
 from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.errors import BadInput, Problem, Refused
 from engine.formats.json_object import Json
@@ -163,9 +163,9 @@ def _with_state(row: Row) -> Json:
     }
 
 
-def _describe(pk: int, version: str = "") -> Json:
+def _describe_application(pk: int, version: str = "") -> Json:
     with all_that_is_seen():
-        application = lookup.of_entry(pk)
+        application = lookup.get_application(pk)
         content, test_list = Content(application, version), application.test_list
         active = services.active_of(application.entry)
         return _summary(application, content.tally) | {
@@ -188,16 +188,16 @@ def _describe(pk: int, version: str = "") -> Json:
 
 
 def _list_of(pk: int) -> ListOfTests:
-    return proposals.list_of(lookup.of_entry(pk).entry)
+    return proposals.list_of(lookup.get_application(pk).entry)
 
 
-def _text(data: Json, key: str) -> str:
+def _read_string(data: Json, key: str) -> str:
     if not isinstance(text := data.get(key, ""), str):
         raise BadInput([Problem(key, "Send a string.")])
     return text
 
 
-def _pick(data: Json, key: str, rows: dict[Any, Any]) -> list[Any]:
+def _pick_rows(data: Json, key: str, rows: dict[Any, Any]) -> list[Any]:
     """Returns the rows that the list at `key` names. Raises BadInput, so that none is left out in silence."""
     asked = data.get(key, [])
     if not isinstance(asked, list) or any(type(each) not in (int, str) for each in asked):
@@ -214,7 +214,7 @@ def index(request: HttpRequest, asked: Query[ApplicationFilter]) -> Any:
     found = {one.pk: one for one in matching if asked.environment in ("", one.entry.environment.name)}
 
     def summarize(entries: Sequence[Target]) -> list[Json]:
-        by_entry = states.of_applications(entry.pk for entry in entries)
+        by_entry = states.states_by_application(entry.pk for entry in entries)
         return [_summary(found[entry.pk], states.tally(by_entry[entry.pk])) for entry in entries]
 
     entries = Target.objects.filter(pk__in=found).only("name").order_by("name", "pk")
@@ -224,8 +224,8 @@ def index(request: HttpRequest, asked: Query[ApplicationFilter]) -> Any:
 @router.get("/{int:pk}", response=Application, summary="Get an application with the state of each test")
 def get(request: HttpRequest, pk: int, version: str = "") -> Any:
     """With `version`, only the results of that version of the application count."""
-    joining.catch_up(lookup.of_entry(pk).members)
-    return _describe(pk, version.replace("\0", ""))
+    joining.catch_up(lookup.get_application(pk).members)
+    return _describe_application(pk, version.replace("\0", ""))
 
 
 @router.put(
@@ -238,17 +238,17 @@ def change(request: HttpRequest, pk: int) -> Any:
     test_list, data = _list_of(pk), body(request, keys=CHANGE)
     if not isinstance(settings := data.get("settings", {}), dict):
         raise BadInput([Problem("settings", "Send a JSON object.")])
-    with versions.saving(test_list, take_version(data)):
+    with versions.lock_unless_stale(test_list, take_version(data)):
         if "name" in data:
-            editing.save_name(test_list, _text(data, "name"), request.user)
+            editing.save_name(test_list, _read_string(data, "name"), request.user)
         editing.save_settings(test_list, settings, request.user)
-    return _describe(pk)
+    return _describe_application(pk)
 
 
 @router.post("/{int:pk}/propose", response=Application, summary="Propose tests for the present map")
 def propose(request: HttpRequest, pk: int) -> Any:
     running.propose(_list_of(pk), request.user)
-    return _describe(pk)
+    return _describe_application(pk)
 
 
 @router.post(
@@ -264,13 +264,13 @@ def add_tests(request: HttpRequest, pk: int) -> Any:
     for offer in data["tests"] if isinstance(data.get("tests"), list) else ():
         if isinstance(offer, str) and ":" in offer and offer not in offers:
             raise Refused(f"Nothing added: the proposal {offer!r} has changed.", "Get the application again.")
-    tests = _pick(data, "tests", {**known, **offers})
-    experiments = _pick(data, "experiments", Experiment.objects.listed().in_bulk())
+    tests = _pick_rows(data, "tests", {**known, **offers})
+    experiments = _pick_rows(data, "experiments", Experiment.objects.listed().in_bulk())
     with transaction.atomic():
         editing.add(test_list, tests, request.user)
         for experiment in experiments:
             editing.add_experiment(test_list, experiment, request.user)
-    return _describe(pk)
+    return _describe_application(pk)
 
 
 @router.post(
@@ -282,8 +282,8 @@ def add_tests(request: HttpRequest, pk: int) -> Any:
 def remove_tests(request: HttpRequest, pk: int) -> Any:
     test_list, data = _list_of(pk), body(request, keys=REMOVE)
     known = ListedTest.objects.existing().filter(test_list=test_list).in_bulk()
-    editing.remove(test_list, _pick(data, "tests", known), request.user)
-    return _describe(pk)
+    editing.remove_tests(test_list, _pick_rows(data, "tests", known), request.user)
+    return _describe_application(pk)
 
 
 @router.post(
@@ -294,13 +294,13 @@ def remove_tests(request: HttpRequest, pk: int) -> Any:
 )
 def run(request: HttpRequest, pk: int) -> Any:
     test_list, data = _list_of(pk), optional_body(request, keys=RUN)
-    chosen = _pick(data, "tests", ListedTest.objects.listed().filter(test_list=test_list).in_bulk())
+    chosen = _pick_rows(data, "tests", ListedTest.objects.listed().filter(test_list=test_list).in_bulk())
     assessment = running.start(
         test_list,
         by=request.user,
         chosen=[test.pk for test in chosen] if "tests" in data else None,
         trigger="api",
-        confirmation=_text(data, "confirm"),
-        version=_text(data, "version"),
+        confirmation=_read_string(data, "confirm"),
+        version=_read_string(data, "version"),
     )
-    return started(assessment)
+    return answer_start(assessment)

@@ -170,8 +170,8 @@ class AssessmentLinks(Listed):
 STARTED = {202: Assessment, 409: Needed}
 
 
-def started(row: Row) -> Status[Any]:
-    """As for a run, the status is 409 while an approval is missing."""
+def answer_start(row: Row) -> Status[Any]:
+    """Answers 202 with the started assessment, or 409 while it waits for an approval."""
     row = _get(row.pk)
     if row.state == Row.State.ASKED and row.approval:
         return Status(409, {"error": str(ApprovalNeeded(row.approval)), "approval": row.approval})
@@ -179,13 +179,13 @@ def started(row: Row) -> Status[Any]:
 
 
 def allows_data_loss(request: HttpRequest) -> bool:
-    """Raises BadInput unless the option is absent, true or false."""
+    """Returns the option `allow_data_loss` of the request's body. Raises BadInput unless it is a boolean."""
     asked = body(request) if request.content_type == "application/json" and request.body else {}
     return options_from({key: asked[key] for key in DATA_LOSS if key in asked}).allow_data_loss
 
 
 def _read_options(asked: Json, target: Target) -> Options:
-    """Raises BadInput."""
+    """Returns an assessment's options from a request, including `changed` and `budget`. Raises BadInput."""
     changed, budget = asked.pop("changed", False), asked.pop("budget", "")
     if not isinstance(changed, bool):
         raise BadInput([Problem("changed", "Send true or false.")])
@@ -222,7 +222,7 @@ def begin(request: HttpRequest, pk: int) -> Any:
     if not isinstance(version := asked.pop("version", ""), str):
         raise BadInput([Problem("version", "Send a string.")])
     options = _read_options(asked, target)
-    return started(
+    return answer_start(
         services.begin(
             target, options, by=request.user, trigger="api", confirmation=typed, target_version=version
         )
@@ -266,7 +266,7 @@ def stop(request: HttpRequest, pk: int) -> Any:
 def resume(request: HttpRequest, pk: int) -> Any:
     allowed = allows_data_loss(request)
     services.resume(row := _get(pk), request.user, confirmation(request), allow_data_loss=allowed)
-    return started(row)
+    return answer_start(row)
 
 
 @router.post(
@@ -278,7 +278,7 @@ def resume(request: HttpRequest, pk: int) -> Any:
 def run_remaining(request: HttpRequest, pk: int) -> Any:
     allowed = allows_data_loss(request)
     services.run_remaining(row := _get(pk), request.user, confirmation(request), allow_data_loss=allowed)
-    return started(row)
+    return answer_start(row)
 
 
 @router.post(
@@ -288,7 +288,7 @@ def run_remaining(request: HttpRequest, pk: int) -> Any:
 )
 def restart(request: HttpRequest, pk: int) -> Any:
     services.restart(row := _get(pk), request.user)
-    return started(row)
+    return answer_start(row)
 
 
 @router.get(
@@ -308,7 +308,7 @@ def report(
     old = Row.objects.filter(pk=against, target=row.target).first() if against else None
     if against and old is None:
         raise BadInput([Problem("baseline", f"{row.target} has no assessment {against}.")])
-    return _exported(row, form, services.report_of(old) if old else None)
+    return _export_report(row, form, services.report_of(old) if old else None)
 
 
 @router.post(
@@ -319,15 +319,15 @@ def report(
 def compared(request: HttpRequest, pk: int, form: str) -> Any:
     row = _get(pk)
     body(request)  # refuses a form, and what is no JSON object
-    return _exported(row, form, baseline.parse(request.body, "in the body"))
+    return _export_report(row, form, baseline.parse_baseline(request.body, "in the body"))
 
 
-def _exported(row: Row, form: str, old: Report | None) -> HttpResponse:
+def _export_report(row: Row, form: str, old: Report | None) -> HttpResponse:
     file = FILES.get(form)
     if file and old is None:
         return HttpResponse(file.content(row), content_type=file.media)
     if file and file.write and old:
-        report = baseline.compared(services.report_with_resolutions(row), old)
+        report = baseline.compare_with_baseline(services.report_with_resolutions(row), old)
         return HttpResponse(file.write(report), content_type=file.media)
     raise BadInput(
         [Problem("form", "must be one of json, junit, markdown, sarif, or pdf without a baseline")]

@@ -15,7 +15,7 @@ from apps.targets.models import Target
 from apps.targets.names import find_row
 from chaosboard.api.answers import body, request_schema
 from chaosboard.api.approvals import CONFIRM, Needed, confirmation
-from chaosboard.api.assessments import DATA_LOSS, STARTED, allows_data_loss, started
+from chaosboard.api.assessments import DATA_LOSS, STARTED, allows_data_loss, answer_start
 from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.assessment import result
 from engine.formats import trace_links
@@ -118,7 +118,7 @@ class WholeFinding(Finding):
 
     @staticmethod
     def resolve_verification(row: Row) -> finding_list.Verification | None:
-        return finding_list.verification(row)
+        return finding_list.latest_verification(row)
 
 
 class Findings(Listed):
@@ -135,13 +135,13 @@ class FindingFilter(Page):
 
 @router.get("", response=Findings, summary="List findings, the most harmful first")
 def index(request: HttpRequest, asked: Query[FindingFilter]) -> Any:
-    finding_list.catch_up()
+    finding_list.store_unread_runs()
     rows = ALL.all() if asked.state == "all" else ALL.filter(state=asked.state)
     if asked.entry:
         rows = rows.filter(target=find_row(Target.objects.all(), asked.entry, where="entry"))
     if asked.service:
         if found := find_row(Target.objects.all(), asked.service, where="service"):
-            rows = rows.filter(finding_list.involving(found) if asked.related else Q(service=found))
+            rows = rows.filter(finding_list.involves_service(found) if asked.related else Q(service=found))
         else:
             rows = rows.none()
     if asked.assignee:
@@ -175,7 +175,7 @@ def reopen(request: HttpRequest, pk: int) -> Any:
 def again(request: HttpRequest, pk: int) -> Any:
     row = get_object_or_404(ALL, pk=pk)
     typed, allowed = confirmation(request), allows_data_loss(request)
-    return started(services.run_again(row, request.user, typed, trigger="api", allow_data_loss=allowed))
+    return answer_start(services.run_again(row, request.user, typed, trigger="api", allow_data_loss=allowed))
 
 
 @router.post(

@@ -96,7 +96,12 @@ class ConsistencyChecks(Listed):
 @router.get("/checks", response=ConsistencyChecks, summary="Consistency checks of runs, newest first")
 def checks(request: HttpRequest, asked: Query[Page]) -> Any:
     return page_or_all(
-        request, ConsistencyChecks, run_checks.runs(), asked, *run_checks.SEARCHED, prepare=run_checks.of_runs
+        request,
+        ConsistencyChecks,
+        run_checks.runs_with_data_checks(),
+        asked,
+        *run_checks.SEARCHED,
+        prepare=run_checks.checks_of_runs,
     )
 
 

@@ -87,13 +87,13 @@ def _all() -> QuerySet[Row]:
 @router.get("/{int:pk}/journeys", response=Journeys, summary="Journeys of a service, by name")
 def index(request: HttpRequest, pk: int, asked: Query[Page]) -> Any:
     rows = _all().filter(target=get_object_or_404(Target, pk=pk))
-    return page_or_all(request, Journeys, rows, asked, "name", prepare=_journeys)
+    return page_or_all(request, Journeys, rows, asked, "name", prepare=_describe_journeys)
 
 
 @router.post("/{int:pk}/journeys", response={201: Journey}, summary="Add a journey", openapi_extra=JOURNEY)
 def create(request: HttpRequest, pk: int) -> Any:
     target = get_object_or_404(Target, pk=pk)
-    return Status(201, _journeys([services.save(body(request), target, request.user)])[0])
+    return Status(201, _describe_journeys([services.save(body(request), target, request.user)])[0])
 
 
 @router.post(
@@ -119,7 +119,9 @@ def read(request: HttpRequest, pk: int) -> Any:
     target, data = get_object_or_404(Target, pk=pk), body(request, large=True, keys=("text", "requests"))
     if not isinstance(data.get("text", ""), str):
         raise BadInput([Problem("text", "must be a string")])
-    paste = pasting.read(data["text"].encode(), target) if "text" in data else pasting.fetch(target)
+    paste = (
+        pasting.read_paste(data["text"].encode(), target) if "text" in data else pasting.fetch_openapi(target)
+    )
     numbered = dict(enumerate(paste.calls, 1))
     chosen = data.get("requests", [n for n, call in numbered.items() if pasting.is_preselected(call, paste)])
     if not isinstance(chosen, list) or not all(isinstance(n, int) and n in numbered for n in chosen):
@@ -128,7 +130,7 @@ def read(request: HttpRequest, pk: int) -> Any:
     proposal = pasting.propose(replace(paste, calls=calls), target) if calls else None
     return {
         "requests": [
-            {"number": n, "path": pasting.shown(call), "used": n in chosen}
+            {"number": n, "path": pasting.display_path(call), "used": n in chosen}
             | {name: getattr(call, name) for name in ("method", "summary", "changes_data")}
             for n, call in numbered.items()
         ],
@@ -159,7 +161,7 @@ def prove(request: HttpRequest, pk: int, proposed: bool = False) -> Any:
 
 @router.get("/journeys/{int:pk}", response=Journey, summary="Get a journey")
 def get(request: HttpRequest, pk: int) -> Any:
-    return _journeys([get_object_or_404(_all(), pk=pk)])[0]
+    return _describe_journeys([get_object_or_404(_all(), pk=pk)])[0]
 
 
 @router.put(
@@ -170,8 +172,8 @@ def get(request: HttpRequest, pk: int) -> Any:
 )
 def update(request: HttpRequest, pk: int) -> Any:
     row, data = get_object_or_404(_all(), pk=pk), body(request)
-    with versions.saving(row, take_version(data)):
-        return _journeys([services.save(data, row.target, request.user, row)])[0]
+    with versions.lock_unless_stale(row, take_version(data)):
+        return _describe_journeys([services.save(data, row.target, request.user, row)])[0]
 
 
 @router.delete("/journeys/{int:pk}", response={204: None}, summary="Delete a journey")
@@ -191,7 +193,7 @@ def try_once(request: HttpRequest, pk: int) -> Any:
     return services.try_once(checked, row.target, by=request.user).to_dict()
 
 
-def _journeys(rows: list[Row]) -> list[Json]:
+def _describe_journeys(rows: list[Row]) -> list[Json]:
     names = ("version", "name", "checked_at", "failures", "error", "next_login_at")
     return [
         {"id": row.pk, "service": row.target.name, "document": document}

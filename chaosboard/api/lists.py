@@ -48,7 +48,7 @@ def page_or_all(
     prepare: Callable[[list[Any]], list[Any]] = list,
     exclude_unset: bool = False,
 ) -> Any:
-    """The answer of `schema`: the page that is asked for, or all rows where the request names none. Raises BadInput.
+    """Answers with the page of `rows` that is asked for, or with all of them. Raises BadInput.
 
     `columns` are searched, and without any the caller has searched. `prepare` turns some rows into what `schema`
     reads. `exclude_unset` is that of the endpoint.
@@ -71,12 +71,12 @@ def page_or_all(
 
     if total <= BATCH:
         return answer(list(rows))
-    chunks = as_this_request(_json(key, map(serialize, in_batches(rows, BATCH))))
+    chunks = as_this_request(_stream_json(key, map(serialize, in_batches(rows, BATCH))))
     return StreamingHttpResponse(chunks, content_type="application/json; charset=utf-8")
 
 
 def _find_problems(request: HttpRequest, asked: Page) -> Iterator[Problem]:
-    """A filter that was ignored would return rows that the caller takes for matches."""
+    """Yields a problem for each unknown or repeated parameter, since an ignored filter would mislead."""
     known = type(asked).model_fields
     for name, values in request.GET.lists():
         if name not in known:
@@ -108,7 +108,7 @@ def _read_page(request: HttpRequest, rows: QuerySet[Any], asked: Page) -> tuple[
     return page, f"{request.path}?{urlencode(following)}"
 
 
-def _json(key: str, batches: Iterable[list[Any]]) -> Iterator[str]:
+def _stream_json(key: str, batches: Iterable[list[Any]]) -> Iterator[str]:
     total = 0
     yield f'{{"{key}": ['
     for batch in filter(None, batches):

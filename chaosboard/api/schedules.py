@@ -153,6 +153,6 @@ def _save(request: HttpRequest, schedule: Schedule | None) -> Schedule:
     data = body(request)
     if data.get("application"):
         data["application"] = lookup.find(str(data["application"])).entry
-    with versions.saving(schedule, take_version(data)):
+    with versions.lock_unless_stale(schedule, take_version(data)):
         saved = services.save_schedule(data, by=request.user.get_username(), instance=schedule)
         return versions.with_versions([saved])[0]

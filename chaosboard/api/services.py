@@ -260,7 +260,7 @@ class ServiceUses(Schema):
 
 @router.get("/{int:pk}/uses", response=ServiceUses, summary="List what would break without a service")
 def list_uses(request: HttpRequest, pk: int) -> Any:
-    usage = uses.of(get_object_or_404(_all(), pk=pk))
+    usage = uses.uses_of(get_object_or_404(_all(), pk=pk))
     listed = [{"type": use.noun, "name": use.name, "role": use.role} for use in usage.listed]
     return {"uses": listed, "by_other_teams": usage.hidden}
 

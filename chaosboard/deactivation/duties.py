@@ -59,7 +59,7 @@ class Duty(ABC):
 
     @property
     def url(self) -> str:
-        """The page that shows it, or ""."""
+        """Returns the URL of the page that shows it, or ""."""
         return ""
 
     def permits(self, successor: User) -> bool:
@@ -118,7 +118,10 @@ class AssessmentDuty(Duty):
         return str(self.row.get_absolute_url())
 
     def permits(self, successor: User) -> bool:
-        """A request for an approval is personal, and the approver must remain a second person."""
+        """Returns whether the successor may run the assessment, and is not its approver.
+
+        One that waits for an approval can't be handed over, since that request is personal.
+        """
         approver = self.row.approval.decided_by if self.row.approval else ""
         if self.row.state == Assessment.State.ASKED or successor.username == approver:
             return False
@@ -130,7 +133,7 @@ class AssessmentDuty(Duty):
         return _may_run(successor, [self.row.target])
 
     def hand_over(self, successor: User) -> None:
-        """One that a schedule started keeps to that schedule's hours, so it does not count as resumed."""
+        """Makes the successor its user. It does not count as resumed, so a scheduled one keeps its hours."""
         name, field = successor.username, "resumed_by" if self.row.resumed_by else "created_by"
         Assessment.objects.filter(pk=self.row.pk).update(operator=name, **{field: name})
         record(Entry.Action.CHANGED, "assessment", str(self.row), {field: [self.row.by, name]})
@@ -294,7 +297,7 @@ class RecoveryLinkDuty(LinkDuty):
         return service
 
     def permits(self, successor: User) -> bool:
-        """A signed report outlives its service."""
+        """Returns whether the successor owns the link's report, which may have outlived its service."""
         if (as_owner := sight(successor, Role.OWNER)).reached == frozenset():  # most users, with no query
             return False
         with seeing(as_owner):
@@ -313,7 +316,7 @@ class OverviewLinkDuty(Duty):
         return str(self.row.get_period_display())
 
     def permits(self, successor: User) -> bool:
-        """The link shows all that its user owns, so its readers must not get more from the successor."""
+        """Returns whether the link would show no more under the successor, since it shows all that its user owns."""
         shown, owned = self.row.sight.seen, sight(successor, Role.OWNER).reached
         if owned is None:  # an administrator
             return shown is None
@@ -374,6 +377,6 @@ def _may_run(user: User, services: list[Target]) -> bool:
 
 
 def _hand_over_active_runs(own: Q, successor: User) -> None:
-    """The gate would refuse a run that has not injected its first fault yet."""
+    """Gives the active runs to the successor, or the gate would refuse those before their first fault."""
     active = Run.objects.filter(own, state__in=Run.ACTIVE)
     active.update(requested_by=successor.username, operator=successor.username)

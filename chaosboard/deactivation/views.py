@@ -34,13 +34,13 @@ class Choice:
 
 @require_http_methods(["GET", "HEAD", "POST"])
 def deactivate(request: HttpRequest, pk: int) -> HttpResponse:
-    """Asks first. For a user who is deactivated already, it offers what still has their name."""
+    """Asks what becomes of the user's duties, and then deactivates the user. It also works for an inactive one."""
     user = get_object_or_404(User, pk=pk)
     choices = _read_choices(request, user)
     is_invalid = any(choice.is_impossible for choice in choices)
     if request.method == "POST" and not is_invalid:
         try:
-            _settle(user, choices, request.user.get_username())
+            _deactivate_and_settle(user, choices, request.user.get_username())
             messages.success(request, f"{user} deactivated. {_count_outcomes(choices)}".strip())
         except Refused as error:
             messages.error(request, str(error))
@@ -89,8 +89,8 @@ def _read_choices(request: HttpRequest, user: User) -> list[Choice]:
 
 
 @transaction.atomic
-def _settle(user: User, choices: list[Choice], by: str) -> None:
-    """Raises Refused, and then changes nothing."""
+def _deactivate_and_settle(user: User, choices: list[Choice], by: str) -> None:
+    """Deactivates the user, and hands over or ends each duty. Raises Refused, and then changes nothing."""
     people.deactivate(user)
     for choice in choices:
         if choice.chosen:

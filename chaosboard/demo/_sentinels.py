@@ -13,7 +13,7 @@ DEFAULT = 30_000
 OF_STORE = {"valkey demo": "valkey demo sentinels", "shop demo queue": "shop demo sentinel"}
 
 
-def on_map(documents: list[TargetDocument]) -> list[TargetDocument]:
+def add_sentinel_dependencies(documents: list[TargetDocument]) -> list[TargetDocument]:
     """Makes Sentinels a dependency of the store that they watch, so that both are in one application."""
     return [
         {**document, "depends_on": [sentinels], "optional": [sentinels]}

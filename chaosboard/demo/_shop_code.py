@@ -7,7 +7,7 @@ from pathlib import Path
 import psutil
 
 from engine.errors import Refused
-from engine.lab.health import healthy
+from engine.lab.health import is_healthy
 from engine.lab.server import Server
 from engine.lab.site import Site
 from engine.lab.systems.shop import API, CODE, Shop
@@ -54,6 +54,6 @@ def fix_double_charge(api: Target) -> Path:
     except (OSError, psutil.Error) as error:
         raise Refused(f"Fix not made: {error}.", "Restart the demo.") from None
     _, outdated = psutil.wait_procs(workers, RELOAD_TIMEOUT)
-    if outdated or not all(healthy(f"http://{node.address}/alive", RELOAD_TIMEOUT) for node in api.nodes):
+    if outdated or not all(is_healthy(f"http://{node.address}/alive", RELOAD_TIMEOUT) for node in api.nodes):
         raise Refused(f"Fix not verified: {api.name} has not loaded {file}.", "Restart the demo.")
     return file

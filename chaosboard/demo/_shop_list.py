@@ -48,7 +48,7 @@ def verify_fix(finding: Finding) -> Assessment:
 
 @transaction.atomic
 def schedule_list(shop: Target) -> Schedule | None:
-    """Keeps a schedule that exists. A list with a user's tests is left for that user to schedule."""
+    """Returns the list's schedule, and creates one unless the list has tests that a user has added."""
     schedule: Schedule | None = Schedule.objects.filter(test_list__entry=shop).first()
     if schedule or ListedTest.objects.listed().filter(test_list__entry=shop).exclude(pk__in=_own_tests(shop)):
         return schedule

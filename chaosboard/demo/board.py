@@ -78,7 +78,7 @@ def run_all(systems: dict[str, list[TargetDocument]], url: str, began: float, sa
         others = pool.submit(test_etcd_and_shop)
         ended = [VALKEY not in runs or _test_valkey(runs[VALKEY], systems[VALKEY], url, say), others.result()]
     say(f"See what got worse and what to fix first on the Overview  {url}/")
-    if shop := services.of_demo().filter(name=SHOP, demo=Target.Demo.ON).first():
+    if shop := services.demo_services().filter(name=SHOP, demo=Target.Demo.ON).first():
         say(f"Start with the shop's tests  {url}{_page_of(shop.pk)}")
     say(f"Demo finished in {time.time() - began:.0f} s. Press Ctrl-C to stop.")
     return all(ended)
@@ -110,7 +110,7 @@ def _report(system: str, stage: progress.Stage, text: str, path: str = "") -> No
 
 
 def _start(system: str, documents: list[TargetDocument], url: str, say: Say, version: str = "") -> Run:
-    services.turn_on(_sentinels.on_map(documents))
+    services.turn_on(_sentinels.add_sentinel_dependencies(documents))
     experiment = experiment_for(system)
     run = request_run(experiment, by=BY, trigger="demo", target_version=version)
     say(f"{system}: running “{experiment.name}”  {url}/runs/{run.pk}/")
@@ -142,7 +142,7 @@ def _wait(run: Run, system: str, url: str, say: Say) -> bool:
 
 def _test_shop(documents: list[TargetDocument], url: str, say: Say) -> bool:
     """Runs the shop's list, fixes one of the defects that it finds, and schedules the list."""
-    services.turn_on(_sentinels.on_map(documents))
+    services.turn_on(_sentinels.add_sentinel_dependencies(documents))
     experiment_for(SHOP)
     shop = Target.objects.get(name=SHOP)
     assessment, page = _shop_list.run_list(shop), _page_of(shop.pk)
@@ -164,7 +164,7 @@ def _fix_and_verify(finding: Finding, url: str, say: Say) -> bool:
     say(f"  - {_shop_code.WITHOUT_KEY.strip()}\n  + {_shop_code.WITH_KEY.strip()}")
     is_done = _wait_for_end(_shop_list.verify_fix(finding))
     finding.refresh_from_db()
-    if outcome := verifying.verification(finding):
+    if outcome := verifying.latest_verification(finding):
         say(f"{SHOP}: {outcome.pill[0]}. {outcome.text}  {url}{finding.get_absolute_url()}")
     return is_done
 

@@ -16,7 +16,7 @@ from engine.runtime import container_flags, terminal, utf8_mode
 
 def main() -> int:
     environment.check_file()
-    own = container.own()
+    own = container.inspect_own_container()
     if not (text := os.environ.get("PORT") or "8000").isdecimal() or not 0 < (port := int(text)) < 65536:
         raise CannotStart(f"Invalid PORT={text}. Use 1 to 65535.")
     url = container.url(own, port)
@@ -28,9 +28,9 @@ def main() -> int:
     for faults, needed in (("Network", container_flags.NETWORK), ("Pressure", container_flags.PRESSURE)):
         if remedy := container_flags.remedy(needed):
             say(f"{faults} faults are unavailable. {remedy}")
-    host, port = network.arrange(own, port)
+    host, port = network.arrange_network(own, port)
     preparation.make_state(STATE)
-    with rollback.guarded(own, STATE):
+    with rollback.run_rollback_container(own, STATE):
         board = Board(STATE, host, port, demo=False, say=lambda text: say(text.replace(board.url, url)))
         return board.run()
 

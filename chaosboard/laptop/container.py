@@ -10,8 +10,11 @@ from engine.host.restarting import kernel_attributes
 from engine.runtime import container_flags as flags
 
 
-def own() -> containers.Attrs:
-    """Raises CannotStart with the flag that is missing, and EngineError where the engine fails."""
+def inspect_own_container() -> containers.Attrs:
+    """Returns Docker's description of this container. Raises CannotStart with any flag that is missing.
+
+    Raises EngineError if the engine fails.
+    """
     if not (id := containers.own_id()):
         raise CannotStart(
             "This command only works inside the chaosboard container. Use `chaosboard up` here."
@@ -27,13 +30,13 @@ def own() -> containers.Attrs:
         raise CannotStart(
             "The mounted socket belongs to another Docker engine. Mount the socket of the engine that runs chaosboard."
         )
-    if not any(STATE.is_relative_to(path) for path in _mounted(attrs)):
+    if not any(STATE.is_relative_to(path) for path in _writable_mounts(attrs)):
         raise CannotStart(f"chaosboard needs a volume to store its rollback data. Add -v chaosboard:{STATE}.")
     return attrs
 
 
 def url(own: containers.Attrs, port: int) -> str:
-    """Where people open the pages. Raises CannotStart where `port` is not published."""
+    """Returns the URL at which people open the pages. Raises CannotStart if `port` is not published."""
     if own["HostConfig"].get("NetworkMode") == "host":
         return f"http://localhost:{port}"
     if bindings := (own["NetworkSettings"].get("Ports") or {}).get(f"{port}/tcp"):
@@ -44,16 +47,15 @@ def url(own: containers.Attrs, port: int) -> str:
 def missing_flags(own: containers.Attrs) -> list[str]:
     given = {
         flags.PIDS: own["HostConfig"].get("PidMode") == "host",
-        **{flag: kernel_attributes.holds(number) for flag, number in flags.CAPABILITIES.items()},
+        **{flag: kernel_attributes.has_capability(number) for flag, number in flags.CAPABILITIES.items()},
         flags.APPARMOR: own.get("AppArmorProfile") != "docker-default",
         flags.GROUP_NAMES: own["HostConfig"].get("CgroupnsMode") != "private",
-        flags.GROUP_FILES: "/sys/fs/cgroup" in _mounted(own),
+        flags.GROUP_FILES: "/sys/fs/cgroup" in _writable_mounts(own),
     }
     return [flag for flag, is_given in given.items() if not is_given]
 
 
-def _mounted(own: containers.Attrs) -> list[str]:
-    """The paths of its writable volumes and bind mounts."""
+def _writable_mounts(own: containers.Attrs) -> list[str]:
     return [
         mount["Destination"] for mount in own.get("Mounts") or [] if mount["RW"] and mount["Type"] != "tmpfs"
     ]

@@ -20,7 +20,7 @@ LOOPBACK, EVERYWHERE = "127.0.0.1", "0.0.0.0"
 CHUNK = 65536  # bytes
 
 
-def arrange(own: engine.Attrs, port: int) -> tuple[str, int]:
+def arrange_network(own: engine.Attrs, port: int) -> tuple[str, int]:
     """Returns the address on which the web server must listen, so that it answers at the published `port`.
 
     A container with `--network NAME` stays there: Docker's name server answers only in that network.
@@ -29,19 +29,19 @@ def arrange(own: engine.Attrs, port: int) -> tuple[str, int]:
     if mode == "host":
         return LOOPBACK, port
     with socket.create_server((EVERYWHERE, port)) as published:
-        if mode not in ("default", "bridge") or not _enter_hosts():
+        if mode not in ("default", "bridge") or not _enter_host_network():
             return EVERYWHERE, port
         (inner,) = ports.choose(1)
         multiprocessing.get_context("fork").Process(
-            target=_serve, args=(published, inner), daemon=True
+            target=_forward_port, args=(published, inner), daemon=True
         ).start()
     return LOOPBACK, inner
 
 
-def _enter_hosts() -> bool:
+def _enter_host_network() -> bool:
     """Enters the network of the process that started the container; False without the flags for that."""
     for parent in psutil.Process().parents():
-        if networks.elsewhere(parent.pid):
+        if networks.is_in_other_network(parent.pid):
             with suppress(OSError):
                 enter_network(f"/proc/{parent.pid}/ns/net")
                 return True
@@ -49,8 +49,8 @@ def _enter_hosts() -> bool:
     return False
 
 
-def _serve(published: socket.socket, port: int) -> None:
-    async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+def _forward_port(published: socket.socket, port: int) -> None:
+    async def forward_connection(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer), suppress(OSError):
             answers, server = await asyncio.open_connection(LOOPBACK, port)
             with closing(server):
@@ -58,11 +58,11 @@ def _serve(published: socket.socket, port: int) -> None:
                 await _copy(answers, writer)
                 requests.cancel()
 
-    async def forever() -> None:
-        await (await asyncio.start_server(connected, sock=published)).serve_forever()
+    async def serve_forever() -> None:
+        await (await asyncio.start_server(forward_connection, sock=published)).serve_forever()
 
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the supervisor
-    asyncio.run(forever())
+    asyncio.run(serve_forever())
 
 
 async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -33,7 +33,7 @@ RIGHTS = (
 
 
 @contextmanager
-def guarded(own: containers.Attrs, state: Path) -> Iterator[None]:
+def run_rollback_container(own: containers.Attrs, state: Path) -> Iterator[None]:
     """Starts the second container, with the image, mounts and rights of `own`. It ends after this block or process.
 
     Raises EngineError where the engine refuses.
@@ -66,24 +66,28 @@ def watch(state: Path, lock: Path) -> None:
     """Rolls back faults without a lease while `lock` is held, and all others when it is released."""
     while files.is_locked(lock):
         overdue = time.monotonic() - HEAD_START
-        _heal(
+        _roll_back(
             state,
-            [r for r in _open(state) if r.state != "healing" and 0 < store.lease_of(state, r) < overdue],
+            [
+                r
+                for r in _active_records(state)
+                if r.state != "healing" and 0 < store.lease_of(state, r) < overdue
+            ],
         )
         time.sleep(POLL_INTERVAL)
     lock.unlink(missing_ok=True)
-    left, end = _open(state), time.monotonic() + RETRY_TIMEOUT
+    left, end = _active_records(state), time.monotonic() + RETRY_TIMEOUT
     while left and time.monotonic() < end:
-        _heal(state, left)
+        _roll_back(state, left)
         if left := [record for record in left if undo.exists(state, record.id)]:
             time.sleep(POLL_INTERVAL)
 
 
-def _open(state: Path) -> list[undo.UndoRecord]:
+def _active_records(state: Path) -> list[undo.UndoRecord]:
     return [record for record in undo.records(state) if record.state in OPEN]
 
 
-def _heal(state: Path, records: list[undo.UndoRecord]) -> None:
+def _roll_back(state: Path, records: list[undo.UndoRecord]) -> None:
     with ThreadPoolExecutor(undo.MAX_PARALLEL) as pool:
         for record in records:
             pool.submit(warden.heal, state, record)

@@ -71,7 +71,7 @@ def _export(arguments: Namespace) -> str:
         from apps.applications import lookup
         from apps.applications.files import exporting
 
-        return exporting.export(lookup.find(arguments.application, arguments.environment))
+        return exporting.export_application(lookup.find(arguments.application, arguments.environment))
 
 
 def _apply(arguments: Namespace) -> str:
@@ -94,7 +94,7 @@ def _apply(arguments: Namespace) -> str:
             "changes": [*map(asdict, done.made)],
             "notes": done.notes,
         }
-    return "".join(f"{line}\n" for line in _lines(answer, arguments.dry_run))
+    return "".join(f"{line}\n" for line in _describe_changes(answer, arguments.dry_run))
 
 
 def _read(path: Path) -> str:
@@ -127,7 +127,7 @@ def _local_dashboard(name: str) -> Iterator[None]:
         ) from None
 
 
-def _lines(answer: Json, is_dry_run: bool) -> Iterator[str]:
+def _describe_changes(answer: Json, is_dry_run: bool) -> Iterator[str]:
     for change in answer["changes"]:
         yield f"{SIGNS[change['action']]} {change['kind']} {change['name']}"
         yield from (f"    {detail}" for detail in change["details"])

@@ -73,9 +73,9 @@ def add_ssh_drivers(target: Target, arguments: Namespace, by: str) -> Target:
 
 def _add_cluster(arguments: Namespace, by: str) -> Target:
     """Adds the cluster behind a URL as the first page does, so that its faults can use the agents."""
-    url = urls.of_argument(arguments.file)
+    url = urls.resolve_argument(arguments.file)
     try:
-        url = urls.filled(url, _ask_secret) if arguments.ask_password else url
+        url = urls.fill_placeholders(url, _ask_secret) if arguments.ask_password else url
     except ValueError as error:
         raise BadInput([Problem("", str(error))]) from None
     target, notes = add_cluster(url, by)

@@ -22,7 +22,7 @@ def _is_too_large(key: object) -> bool:
 
 
 def _without_large_keys(keys: Any) -> Any:
-    """Returns a subquery or an expression as it is."""
+    """Drops the keys that are too large from a list. A subquery or an expression stays as it is."""
     return [key for key in keys if not _is_too_large(key)] if isinstance(keys, list) else keys
 
 

@@ -17,24 +17,29 @@ CONTAINER_MARKS = (Path("/.dockerenv"), Path("/run/.containerenv"))
 
 
 def publish(state: Path, host: str, port: int) -> str:
-    url = environment.text("CHAOSBOARD_URL") or f"http://{_name(host)}:{port}"
+    """Writes the dashboard's URL into the state directory, and returns it."""
+    url = environment.text("CHAOSBOARD_URL") or f"http://{_host_name_for_links(host)}:{port}"
     files.write_quickly(state / "url", url)
     return url
 
 
-def _name(host: str) -> str:
+def _host_name_for_links(host: str) -> str:
     """Returns a name that the dashboard accepts. On all interfaces, prefers one that other machines can open."""
     allowed = environment.texts("ALLOWED_HOSTS", ["*"])
     listed = [name for name in allowed if not name.startswith((".", "*"))]
     names = [parts.reached(host), *listed]
     if host in EVERYWHERE:
-        names = [*(name for name in listed if name not in LOOPBACK), *_addresses(EVERYWHERE[host]), *names]
+        names = [
+            *(name for name in listed if name not in LOOPBACK),
+            *_own_addresses(EVERYWHERE[host]),
+            *names,
+        ]
     accepted = (name for name in names for each in allowed if each == "*" or is_same_domain(name, each))
     return next(accepted, names[0])
 
 
-def _addresses(family: socket.AddressFamily) -> list[str]:
-    """Returns none in a container, which people reach through a published port."""
+def _own_addresses(family: socket.AddressFamily) -> list[str]:
+    """Returns this host's external addresses, or none in a container, which is reached by a published port."""
     if any(mark.exists() for mark in CONTAINER_MARKS):
         return []
     up = {name for name, stats in psutil.net_if_stats().items() if stats.isup}

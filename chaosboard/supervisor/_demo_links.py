@@ -8,7 +8,7 @@ from engine import proxy
 from engine.errors import EngineError
 
 
-def close(state: Path) -> None:
+def close_demo_links(state: Path) -> None:
     of_demo = set()
     for service in progress.last_services(state):
         for node in service["nodes"]:

@@ -60,7 +60,7 @@ class Board:
             (self.state / "supervisor.pid").write_text(f"{os.getpid()}\n", encoding="utf-8")
             for line in preparation.clear_leftovers(self.state, HOME):
                 self.say(line)
-            _demo_links.close(self.state)
+            _demo_links.close_demo_links(self.state)
             (self.state / REQUEST_FILE).unlink(missing_ok=True)  # meant for an earlier start
             preparation.check_port(self.host, self.port)
             try:
@@ -207,7 +207,7 @@ class Board:
         if self.demo:
             self.demo.stop_systems()
         open_links = links.release(self.state)
-        left = processes.stop(links.others(processes.marked(self.state), self.state))
+        left = processes.stop(links.others(processes.find_processes(self.state), self.state))
         if problem:
             self.say(problem)
         self.say(f"Stopped. {count(healed + more, 'fault')} rolled back.")

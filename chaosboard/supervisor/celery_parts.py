@@ -25,7 +25,7 @@ def main() -> None:
 
 
 def _make_scheduler() -> Celery:
-    """The scheduler sends tasks by their names, so it loads neither them nor Django's apps."""
+    """Returns a Celery app for beat that loads no tasks and no Django apps, since it sends tasks by name."""
     logging.config.dictConfig(settings.LOGGING)
     scheduler = Celery(app.main, fixups=[], config_source=settings, namespace="CELERY")
     scheduler.loader.default_modules = ()

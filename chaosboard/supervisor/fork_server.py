@@ -64,6 +64,7 @@ def main() -> None:
 
 
 def load() -> None:
+    """Imports all modules that the parts share, before the first fork."""
     keep_bytecode()
     django.setup()
     for module in SHARED:

@@ -26,7 +26,7 @@ class ForkServer:
         self._client = client.Client()
 
     def start(self, state: Path, home: Path, extra: Mapping[str, str]) -> bool:
-        """Returns when the server has imported everything. Whether it works."""
+        """Starts the fork server, waits until it has imported everything, and returns whether it works."""
         log = state / "logs" / f"{fork_server.NAME}.log"
         log.parent.mkdir(exist_ok=True)
         if sys.platform != "linux":
@@ -37,12 +37,12 @@ class ForkServer:
             return self._client.start(fork_server.__name__, home, environ, output)
 
     def fork(self, argv: Sequence[str], part: str, stdout: IO[bytes], stderr: IO[bytes]) -> Forked | None:
-        """Runs `python -m MODULE …` in a fork. None if the server does not answer; it is then not asked again."""
+        """Runs `python -m MODULE …` in a fork. Returns None if the server is silent, and never asks it again."""
         pid = self._client.fork(argv, part, {1: stdout.fileno(), 2: stderr.fileno()})
         return Forked(pid) if pid else None
 
     def run(self, argv: Sequence[str], part: str) -> subprocess.CompletedProcess[str] | None:
-        """Like `fork`, but waits for the end and returns the output."""
+        """Runs a module in a fork, waits for its end, and returns its output, or None without a fork server."""
         if not self._client.is_running:
             return None
         with (
@@ -50,7 +50,9 @@ class ForkServer:
             open(descriptors.of_memory("stderr"), "r+b") as stderr,
         ):
             if forked := self.fork(argv, part, stdout, stderr):
-                return subprocess.CompletedProcess(argv, self._wait(forked), _text(stdout), _text(stderr))
+                return subprocess.CompletedProcess(
+                    argv, self._wait(forked), _read_output(stdout), _read_output(stderr)
+                )
         return None
 
     def _wait(self, forked: Forked) -> int:
@@ -64,6 +66,6 @@ class ForkServer:
         self._client.stop()
 
 
-def _text(output: IO[bytes]) -> str:
+def _read_output(output: IO[bytes]) -> str:
     output.seek(0)
     return output.read().decode(errors="replace")

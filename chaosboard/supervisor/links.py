@@ -42,7 +42,7 @@ class Adopted:
         self._process = psutil.Process(pid)
 
     def poll(self) -> int | None:
-        return None if processes.alive(self._process) else self.returncode
+        return None if processes.is_alive(self._process) else self.returncode
 
 
 class LinkKeeper(Keeper):

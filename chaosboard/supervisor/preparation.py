@@ -22,7 +22,7 @@ from engine import proxy
 from engine import state as files
 from engine.errors import EngineError
 from engine.formats.json_object import Json
-from engine.formats.text import count, shown
+from engine.formats.text import count, display_word
 from engine.lab import fetching, programs
 from engine.runtime.installation import ENGINE, INSTALLED
 
@@ -129,9 +129,9 @@ def clear_leftovers(state: Path, home: Path) -> list[str]:
     healed, problem = heal(state, home)
     lines = [f"{count(healed, 'fault')} from an earlier start rolled back."] if healed else []
     lines += [problem] if problem else []
-    left = links.others(processes.marked(state), state)
+    left = links.others(processes.find_processes(state), state)
     if left:
-        names = sorted({processes.part(p) or p.name() for p in left if processes.alive(p)})
+        names = sorted({processes.part(p) or p.name() for p in left if processes.is_alive(p)})
         stuck = processes.stop(left)
         lines.append(
             f"Stopped {len(left)} process{'' if len(left) == 1 else 'es'} from an earlier start: {', '.join(names)}."
@@ -158,7 +158,7 @@ def heal(state: Path, home: Path) -> tuple[int, str]:
 
 def count_healed(faults: list[dict[str, str]]) -> tuple[int, str]:
     bad = [
-        f"{fault['fault']} ({shown(fault['state'])}): {fault['text']}"
+        f"{fault['fault']} ({display_word(fault['state'])}): {fault['text']}"
         for fault in faults
         if fault["state"] != "clean"
     ]

@@ -6,6 +6,6 @@ from engine.target.connection import Connection
 
 
 def relies_on_host_login(kind: str, connection: Json) -> bool:
-    """Reads only the login of the stored connection, since its other parameters may need a plug-in."""
+    """Returns whether the connection would use the host's own login. It reads nothing that may need a plug-in."""
     login = Connection(password=connection.get("password", ""), certificate=connection.get("certificate", ""))
     return host_logins.would_use(kind, login)

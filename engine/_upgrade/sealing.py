@@ -20,8 +20,8 @@ from engine.errors import BadInput
 from engine.formats import document
 from engine.formats.json_object import Json
 from engine.journeys import METHODS, templates
-from engine.target import connection, sealed_driver
-from engine.target.entry import sealed_entry
+from engine.target import connection, seal_driver_secrets
+from engine.target.entry import seal_entry
 
 log = logging.getLogger(__name__)
 
@@ -55,21 +55,21 @@ class Sealer:
         return [self.sealed(part, parent, key) for part in value] if isinstance(value, list) else value
 
     def _sealed_part(self, value: Any, parent: str, key: str) -> Any:
-        """Returns None for a place that has no rule of its own."""
+        """Returns the value sealed by the rule for its place, or None if that place has no rule."""
         return _sealed_login(value, parent, key)
 
     def _remember(self, old: Any, new: Any) -> None:
         if old == new:
             return
         if isinstance(old, str) and old.startswith("/"):
-            self._masks[old] = templates.shown(new)
+            self._masks[old] = templates.hide_secrets(new)
         for stored in set(_SEALED.findall(str(new))) - set(_SEALED.findall(str(old))):
             secret = credentials.reveal(stored).removeprefix(secrets.AS_WRITTEN).rpartition(" ")[2]
             if _UNMISTAKABLE.fullmatch(secret):
                 self._masks[secret] = secrets.MASK
 
     def sealed_yaml(self, text: str, sealed: Json) -> str:
-        """Keeps the comments if the values can be replaced in place. Otherwise it writes the `sealed` document."""
+        """Seals the secrets in YAML text in place, keeping its comments, or else dumps the `sealed` document."""
         with suppress(BadInput, ValueError, yaml.YAMLError):
             old = document.load(text)[0]
             new = self.sealed(old)
@@ -96,7 +96,7 @@ class Sealer:
         return text
 
     def hidden(self, changes: Json) -> Json:
-        """For an audit entry, which has the old and the new value of each place, such as `connection.headers.X-JWT`."""
+        """Hides the secrets in an audit entry's old and new values, whose keys are like `connection.headers.X-JWT`."""
         return {place: [self._hidden_at(place, value) for value in pair] for place, pair in changes.items()}
 
     def _hidden_at(self, place: str, value: Any) -> Any:
@@ -112,7 +112,7 @@ class Sealer:
         return self.masked(_with_texts(nested, lambda text: _SEALED.sub(hide, text)))
 
     def rewrite_run(self, directory: Path) -> None:
-        """Skips a run without a result, whose files may still be open."""
+        """Seals or masks the secrets in a run's files. Skips a run without a result, whose files may be open."""
         if not os.path.exists(directory / "result.json"):
             return
         for file in sorted(directory.glob("*.json*"), key=lambda file: file.name not in RUN_DOCUMENTS):
@@ -149,14 +149,14 @@ def _sealed_login(value: Any, parent: str, key: str) -> Any:
         if key == "client":
             return sealed_options(value)
         if parent == "driver":
-            return sealed_driver(key, value)
+            return seal_driver_secrets(key, value)
     if isinstance(value, str):
         if place in _PATHS:
             return secrets.sealed_path(value)
         if place in _SHOWN_PATHS:
             return secrets.masked_url(value)
         if key == "entry":
-            return sealed_entry(value)
+            return seal_entry(value)
     return _sealed_in_request(value, key) if parent in _REQUESTS else None
 
 

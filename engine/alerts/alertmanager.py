@@ -9,7 +9,7 @@ from contextlib import suppress
 from queue import SimpleQueue
 from typing import NamedTuple
 
-from engine.alerts.messages import Sighting, of_api
+from engine.alerts.messages import Sighting, read_api_alerts
 from engine.alerts.routing import UNREADABLE, Routing
 
 URL, TOKEN, TENANT = "ALERTMANAGER_URL", "ALERTMANAGER_TOKEN", "ALERTMANAGER_TENANT"
@@ -36,6 +36,7 @@ class Answer(NamedTuple):
 
 
 def is_set() -> bool:
+    """Returns whether the environment gives the URL of an Alertmanager."""
     return bool(os.environ.get(URL, "").strip())
 
 
@@ -53,6 +54,7 @@ class Poller(threading.Thread):
             self.answers.put(self.ask())
 
     def ask(self) -> Answer:
+        """Asks Alertmanager once for its alerts and counters. A failure is in the answer's `error`."""
         from engine.wire import WireError
 
         asked = time.time()
@@ -60,8 +62,8 @@ class Poller(threading.Thread):
             if self._needs_status:
                 self._read_status()
             # The counters come first, so that they never include an alert that is not listed yet.
-            requests = _requests(_get("metrics")) if self._has_counters else None
-            alerts = of_api(json.loads(_get("api/v2/alerts")))
+            requests = _parse_request_counts(_get("metrics")) if self._has_counters else None
+            alerts = read_api_alerts(json.loads(_get("api/v2/alerts")))
             return Answer(asked, time.time(), alerts, self._routing, requests)
         except WireError as error:
             return Answer(asked, time.time(), [], error=str(error))
@@ -69,16 +71,22 @@ class Poller(threading.Thread):
             return Answer(asked, time.time(), [], error="its answer is not a list of alerts")
 
     def _read_status(self) -> None:
-        """Decides once what this server shows, so that a later failure is a gap and not a weaker check."""
+        """Reads once which routes and counters the server shows.
+
+        So a later failure counts as a gap, and not as a weaker check.
+        """
         with suppress(*UNREADABLE):
             status = json.loads(_get("api/v2/status", is_optional=True))
             self._routing = Routing(status["config"]["original"])
             is_alone = len(status.get("cluster", {}).get("peers") or ()) <= 1  # else another member may send
-            self._has_counters = is_alone and bool(_requests(_get("metrics", is_optional=True)).total)
+            self._has_counters = is_alone and bool(
+                _parse_request_counts(_get("metrics", is_optional=True)).total
+            )
         self._needs_status = False
 
 
 def _get(path: str, *, is_optional: bool = False) -> bytes:
+    """Returns the body of a page of Alertmanager. An optional one that is refused for good is empty."""
     from engine.wire import web  # loads httpx
 
     url, token, tenant = (os.environ.get(name, "").strip() for name in (URL, TOKEN, TENANT))
@@ -92,7 +100,7 @@ def _get(path: str, *, is_optional: bool = False) -> bytes:
         raise
 
 
-def _requests(metrics: bytes) -> Requests:
+def _parse_request_counts(metrics: bytes) -> Requests:
     from prometheus_client.parser import text_string_to_metric_families
 
     requests = Requests(Counter(), Counter())

@@ -12,8 +12,8 @@ _EXAMPLE = "Write them like severity=page, team=shop."
 
 
 def read(given: object) -> dict[str, str]:
-    """Takes a mapping, or a line with or without the braces of Prometheus. Raises ValueError."""
-    pairs = _pairs(given) if isinstance(given, str) else given
+    """Returns the labels in a mapping or a line, with or without braces. Raises ValueError."""
+    pairs = _parse_line(given) if isinstance(given, str) else given
     if not isinstance(pairs, Mapping):
         raise ValueError(f"Invalid labels. {_EXAMPLE}")
     for name, value in pairs.items():
@@ -24,7 +24,7 @@ def read(given: object) -> dict[str, str]:
     return {str(name): str(value) for name, value in pairs.items()}
 
 
-def _pairs(line: str) -> dict[str, str]:
+def _parse_line(line: str) -> dict[str, str]:
     rest, pairs = line.strip(), {}
     if rest.startswith("{") and rest.endswith("}"):
         rest = rest[1:-1].strip()
@@ -34,11 +34,11 @@ def _pairs(line: str) -> dict[str, str]:
                 f"Can't read {rest!r}: only = is supported, and a quoted value needs straight quotes at both ends. {_EXAMPLE}"
             )
         name, value = pair.groups()
-        pairs[name], rest = _unquoted(value), rest[pair.end() :]
+        pairs[name], rest = _strip_quotes(value), rest[pair.end() :]
     return pairs
 
 
-def _unquoted(value: str) -> str:
+def _strip_quotes(value: str) -> str:
     if value.startswith("'"):
         return re.sub(r"\\(['\\])", r"\1", value[1:-1])
     if value.startswith("`"):
@@ -47,9 +47,9 @@ def _unquoted(value: str) -> str:
 
 
 def line(labels: Mapping[str, object]) -> str:
-    """As `read` takes it."""
+    """Returns the labels as one line that `read` accepts, such as `severity=page, team=shop`."""
 
-    def shown(value: str) -> str:
+    def quote_if_needed(value: str) -> str:
         return value if re.fullmatch(r"[\w.:/-]+", value) else json.dumps(value, ensure_ascii=False)
 
-    return ", ".join(f"{name}={shown(str(value))}" for name, value in labels.items())
+    return ", ".join(f"{name}={quote_if_needed(str(value))}" for name, value in labels.items())

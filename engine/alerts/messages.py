@@ -24,30 +24,31 @@ class Sighting(TypedDict):
 
 
 def key_of(alert: Sighting) -> str:
+    """Returns a text that identifies the alert by its labels."""
     return json.dumps(alert["labels"], sort_keys=True)
 
 
-def of_webhook(alert: Mapping[str, Any]) -> Sighting:
+def read_webhook_alert(alert: Mapping[str, Any]) -> Sighting:
     is_over = alert.get("status") == RESOLVED
-    ends = _moment(alert.get("endsAt")) if is_over else None
+    ends = _parse_time(alert.get("endsAt")) if is_over else None
     return Sighting(
-        labels=_labels(alert),
+        labels=_read_labels(alert),
         state=RESOLVED if is_over else FIRING,
-        starts=_moment(alert.get("startsAt")),
+        starts=_parse_time(alert.get("startsAt")),
         ends=ends,
     )
 
 
-def of_api(alerts: object) -> list[Sighting]:
-    """Takes the answer to GET /api/v2/alerts, which lists no resolved ones. Raises ValueError."""
+def read_api_alerts(alerts: object) -> list[Sighting]:
+    """Reads the answer to GET /api/v2/alerts, which lists no resolved alerts. Raises ValueError."""
     try:
         if not isinstance(alerts, list):
             raise TypeError
         return [
             Sighting(
-                labels=_labels(alert),
-                state=_state(alert["status"]),
-                starts=_moment(alert["startsAt"]),
+                labels=_read_labels(alert),
+                state=_read_state(alert["status"]),
+                starts=_parse_time(alert["startsAt"]),
                 ends=None,
                 receivers=[printable(each["name"]) for each in alert.get("receivers") or ()],
             )
@@ -57,20 +58,23 @@ def of_api(alerts: object) -> list[Sighting]:
         raise ValueError("not a list of alerts") from None
 
 
-def _state(status: Mapping[str, Any]) -> str:
+def _read_state(status: Mapping[str, Any]) -> str:
     if status["state"] != "suppressed":
         return FIRING
     return next((word for key, word in _MUTED.items() if status.get(key)), "muted")
 
 
-def _labels(alert: Mapping[str, Any]) -> dict[str, str]:
-    def plain(text: object) -> str:
+def _read_labels(alert: Mapping[str, Any]) -> dict[str, str]:
+    def to_short_line(text: object) -> str:
         return " ".join(printable(text)[:MAX_LENGTH].splitlines())
 
-    return {plain(name): plain(value) for name, value in islice(alert.get("labels", {}).items(), MAX_LABELS)}
+    return {
+        to_short_line(name): to_short_line(value)
+        for name, value in islice(alert.get("labels", {}).items(), MAX_LABELS)
+    }
 
 
-def _moment(value: object) -> float | None:
+def _parse_time(value: object) -> float | None:
     with suppress(ValueError):
         moment = datetime.fromisoformat(str(value))
         if moment.year > 1:  # Go writes a missing time as the year 1

@@ -28,7 +28,7 @@ class Route:
 
 class Routing:
     def __init__(self, configuration: str) -> None:
-        """Raises one of UNREADABLE."""
+        """Parses Alertmanager's configuration. Raises one of UNREADABLE if it is invalid."""
         import yaml
 
         try:
@@ -36,24 +36,26 @@ class Routing:
         except yaml.YAMLError:
             raise ValueError("not YAML") from None
         self._root = config["route"]
-        self._integrations = {each["name"]: frozenset(_configs(each)) for each in config["receivers"]}
-        self.silent = {each["name"] for each in config["receivers"] if not _tells_someone(each)}
+        self._integrations = {
+            each["name"]: frozenset(_configs_by_integration(each)) for each in config["receivers"]
+        }
+        self.silent = {each["name"] for each in config["receivers"] if not _notifies_a_person(each)}
         intervals = (*config.get("mute_time_intervals", ()), *config.get("time_intervals", ()))
         self._intervals = {each["name"]: each["time_intervals"] for each in intervals}
 
     def routes(self, labels: Labels, at: float) -> list[Route]:
-        """Empty if a matcher or a time interval can't be evaluated here."""
+        """Returns the routes that an alert takes, or none if a matcher or interval can't be evaluated."""
         try:
-            return list(self._walk(INHERITED | self._root, "", labels, at))
+            return list(self._matching_routes(INHERITED | self._root, "", labels, at))
         except UNREADABLE:
             return []
 
-    def _walk(self, route: Json, path: str, labels: Labels, at: float) -> Iterator[Route]:
+    def _matching_routes(self, route: Json, path: str, labels: Labels, at: float) -> Iterator[Route]:
         has_child = False
         for i, child in enumerate(route.get("routes", ())):
-            if _matches(child, labels):
+            if _route_matches(child, labels):
                 has_child = True
-                yield from self._walk(
+                yield from self._matching_routes(
                     {key: route[key] for key in INHERITED} | child, f"{path}/{i}", labels, at
                 )
                 if child.get("continue") != "true":
@@ -81,29 +83,32 @@ class Routing:
         return ""
 
 
-def _configs(receiver: Json) -> dict[str, list[Json]]:
+def _configs_by_integration(receiver: Json) -> dict[str, list[Json]]:
     return {
         key.removesuffix("_configs"): own for key, own in receiver.items() if key.endswith("_configs") and own
     }
 
 
-def _tells_someone(receiver: Json) -> bool:
-    """chaosboard's own webhook tells no one. Newer Alertmanagers hide its URL, which leaves only its name."""
-    configs = _configs(receiver)
+def _notifies_a_person(receiver: Json) -> bool:
+    """Returns whether the receiver has more than chaosboard's own webhook, which tells no one.
+
+    Newer Alertmanagers hide the webhook's URL, so its name counts too.
+    """
+    configs = _configs_by_integration(receiver)
     urls = [each.get("url", "").partition("?")[0] for each in configs.pop("webhook", ())]
     is_own = receiver["name"] == "chaosboard" or all(url.endswith("/api/v1/alerts") for url in urls)
     return bool(configs) or not is_own
 
 
-def _matches(route: Json, labels: Labels) -> bool:
+def _route_matches(route: Json, labels: Labels) -> bool:
     matchers = [(name, "=", value) for name, value in route.get("match", {}).items()]
     matchers += [(name, "=~", value) for name, value in route.get("match_re", {}).items()]
     for line in route.get("matchers", ()):
         [(name, sign, quoted)] = _MATCHER.findall(line)
         matchers.append((name, sign, json.loads(quoted, strict=False)))
-    return all(_holds(labels.get(name, ""), sign, value) for name, sign, value in matchers)
+    return all(_matcher_holds(labels.get(name, ""), sign, value) for name, sign, value in matchers)
 
 
-def _holds(actual: str, sign: str, value: str) -> bool:
+def _matcher_holds(actual: str, sign: str, value: str) -> bool:
     is_match = bool(re.fullmatch(value, actual)) if "~" in sign else actual == value
     return not is_match if "!" in sign else is_match

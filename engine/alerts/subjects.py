@@ -56,12 +56,12 @@ class Subject:
     namespaces: frozenset[str] = frozenset()
 
     @classmethod
-    def named(cls, name: str) -> Self:
+    def from_name(cls, name: str) -> Self:
         return cls(frozenset({name.lower()}))
 
     @classmethod
-    def of(cls, service: Mapping[str, Any]) -> Self:
-        """Takes the document of a service."""
+    def from_service(cls, service: Mapping[str, Any]) -> Self:
+        """Collects the names, addresses and namespaces in the document of a service."""
         names, addresses, namespaces = {service["name"]}, set(), set()
         drivers = list(service.get("selector", {}).values())
         for node in service.get("nodes", ()):
@@ -81,16 +81,19 @@ class Subject:
         )
 
     def is_named_in(self, labels: Labels) -> bool:
-        if _address(labels.get("instance", "")) in self.addresses:
+        """Returns whether an alert's labels name this service by address, workload or alert name."""
+        if _address_of_instance(labels.get("instance", "")) in self.addresses:
             return True
         namespace = labels.get("exported_namespace") or labels.get("namespace")
         if namespace and self.namespaces and namespace not in self.namespaces:
             return False
-        keys = WORKLOAD if _has(labels, WORKLOAD) else (*WORKLOAD, *ORIGIN)
-        if any(self.names & _spellings(key, labels[key]) for key in keys if key in labels):
+        keys = WORKLOAD if _names_something(labels, WORKLOAD) else (*WORKLOAD, *ORIGIN)
+        if any(self.names & _possible_service_names(key, labels[key]) for key in keys if key in labels):
             return True
-        title = _words(labels.get("alertname", ""))
-        return not _has(labels, keys) and any(title.startswith(_words(name)) for name in self.names)
+        title = _split_into_words(labels.get("alertname", ""))
+        return not _names_something(labels, keys) and any(
+            title.startswith(_split_into_words(name)) for name in self.names
+        )
 
 
 @dataclass(frozen=True)
@@ -102,49 +105,57 @@ class Scope:
     expects_none: bool = False
 
     def is_related(self, labels: Labels) -> bool:
-        """Whether the alert names a service of the run, or `wanted` singles it out."""
+        """Returns whether the alert names a service of the run, or `wanted` singles it out."""
         if any(subject.is_named_in(labels) for subject in self.subjects):
             return True
-        if not self._has_wanted(labels):
+        if not self._has_wanted_labels(labels):
             return False
         is_specific = any(name not in SHARED for name in self.wanted)
-        return _has(self.wanted, (*WORKLOAD, *ORIGIN)) or (is_specific and not _has(labels, WORKLOAD))
+        return _names_something(self.wanted, (*WORKLOAD, *ORIGIN)) or (
+            is_specific and not _names_something(labels, WORKLOAD)
+        )
 
     def counts(self, labels: Labels) -> bool:
-        """An alert that names nothing, such as a total error rate, passes a test only if `wanted` selects it."""
-        if not self._has_wanted(labels):
+        """Returns whether the alert counts for the run's expectation.
+
+        One that names no service, such as a total error rate, passes a test only if `wanted` selects it.
+        """
+        if not self._has_wanted_labels(labels):
             return False
         names_nothing = labels.keys().isdisjoint((*WORKLOAD, *ORIGIN))
         return self.is_related(labels) or (names_nothing and bool(self.wanted or self.expects_none))
 
     def may_count_in(self, group: Labels) -> bool:
-        """Whether an alert that counts could be in the group with these labels."""
+        """Returns whether an alert that counts could be in the group with these labels."""
         labels = {**self.wanted, **group}
-        return self._has_wanted(labels) and (self.is_related(labels) or not _has(group, WORKLOAD))
+        return self._has_wanted_labels(labels) and (
+            self.is_related(labels) or not _names_something(group, WORKLOAD)
+        )
 
-    def _has_wanted(self, labels: Labels) -> bool:
+    def _has_wanted_labels(self, labels: Labels) -> bool:
         return self.wanted.items() <= labels.items()
 
 
-def _has(labels: Labels, keys: Sequence[str]) -> bool:
-    """Whether one of these labels names something other than an exporter."""
+def _names_something(labels: Labels, keys: Sequence[str]) -> bool:
+    """Returns whether one of the labels `keys` names something other than an exporter."""
     return any(labels.get(key) and not _EXPORTER.search(labels[key]) for key in keys)
 
 
-def _address(instance: str) -> str:
-    """The blackbox exporter has a URL as its instance."""
+def _address_of_instance(instance: str) -> str:
+    """Returns the `host:port` of an `instance` label, which is a URL for the blackbox exporter."""
     return instance.split("://", 1)[-1].partition("/")[0]
 
 
-def _spellings(key: str, value: str) -> set[str]:
+def _possible_service_names(key: str, value: str) -> set[str]:
+    """Returns the names that a label's value may stand for, with and without generated suffixes."""
     name = value.lower().rpartition("/")[2]  # the job of a PodMonitor is namespace/name
     if key == "instance":
-        name = re.split("[.:]", _address(value.lower()))[0]
+        name = re.split("[.:]", _address_of_instance(value.lower()))[0]
     elif key.endswith("pod"):
         name = _POD_SUFFIX.sub("", name)
     return {value.lower(), name, _SUFFIX.sub("", name)}
 
 
-def _words(name: str) -> str:
-    """`OrderApiDown` becomes `order api down `."""
+def _split_into_words(name: str) -> str:
+    """Turns `OrderApiDown` into `order api down `, so that whole words can be compared."""
     return re.sub(r"(?<=[a-z0-9])(?=[A-Z])|[\W_]+", " ", name).lower() + " "

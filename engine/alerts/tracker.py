@@ -31,7 +31,7 @@ class _Group:
 
 @dataclass
 class _Notification:
-    """Of one alert on one route. It is due between `earliest` and `latest`."""
+    """The notification for one alert on one route. It is due between `earliest` and `latest`."""
 
     earliest: float
     latest: float
@@ -50,6 +50,7 @@ class Tracker:
         self._notifications: dict[str, dict[str, _Notification]] = {}  # by alert and group
 
     def take(self, answer: Answer) -> None:
+        """Updates the known alerts, their routes and their groups from Alertmanager's next answer."""
         self._before, self._now = self._now, answer
         known, self._routes = self._routes, {}
         self._notifications = {key: own for key, own in self._notifications.items() if key in known}
@@ -60,11 +61,14 @@ class Tracker:
             key = key_of(alert)
             self._routes[key] = known[key] if key in known else self._routes_of(alert)
             for route in self._routes[key]:
-                new = _Group(route, answer.at, *self._first_turn(alert, route), answer.at)
+                new = _Group(route, answer.at, *self._first_due_period(alert, route), answer.at)
                 self._groups.setdefault(route.group, new).seen = answer.at
 
     def delivery_of(self, alert: Sighting, *, is_last: bool = False) -> Delivery:
-        """The best outcome among its routes. Call it after each answer; `is_last` says that none will follow."""
+        """Returns the best outcome among the alert's routes.
+
+        Call it after each answer. `is_last` says that none will follow.
+        """
         now, receivers = self._now, tuple(alert.get("receivers", ()))
         if now.routing and receivers and now.routing.silent.issuperset(receivers):
             return Delivery(
@@ -74,7 +78,7 @@ class Tracker:
                 "The receiver has no integration that notifies a person.",
             )
         routes = [route for route in self._routes_of(alert) if route.group in self._groups]
-        outcomes = [self._on(route, alert, is_last) for route in routes if route.tells_someone]
+        outcomes = [self._delivery_on_route(route, alert, is_last) for route in routes if route.tells_someone]
         if not outcomes:
             return Delivery(delivery.UNCHECKED, now.at, receivers, NO_ROUTES)
         best = min(outcomes, key=lambda each: BEST_FIRST.index(each.state))
@@ -83,33 +87,38 @@ class Tracker:
         )
 
     def _routes_of(self, alert: Sighting) -> list[Route]:
-        """Empty unless Alertmanager lists the same receivers for the alert."""
+        """Returns the alert's routes, or none if Alertmanager lists other receivers for it."""
         routes = self._now.routing.routes(alert["labels"], self._now.at) if self._now.routing else []
         return routes if {route.receiver for route in routes} == set(alert.get("receivers", ())) else []
 
-    def _first_turn(self, alert: Sighting, route: Route) -> tuple[float, float]:
-        """The alert arrived between two answers. One that was older than `group_wait` by then is sent at once."""
+    def _first_due_period(self, alert: Sighting, route: Route) -> tuple[float, float]:
+        """Returns the earliest and latest time at which a new group's notification is due.
+
+        The alert arrived between two answers. If it was older than `group_wait` by then, it is sent at once.
+        """
         since, until, wait = self._before.asked, self._now.at, route.group_wait
         is_old_from = (alert["starts"] or until) + wait
         return since if is_old_from < until else since + wait, until if is_old_from < since else until + wait
 
-    def _planned(self, alert: Sighting, route: Route) -> _Notification:
+    def _plan_notification(self, alert: Sighting, route: Route) -> _Notification:
+        """Works out when the alert's notification is due, in a new group or in one that it joined."""
         group, now = self._groups[route.group], self._now.at
         if group.created == now or now < group.earliest:
-            earliest = min(group.earliest, self._first_turn(alert, route)[0])
+            earliest = min(group.earliest, self._first_due_period(alert, route)[0])
             delay = f"The alert's route has a group_wait of {text.limit(route.group_wait, 'duration')}."
             return _Notification(earliest, group.latest, delay if route.group_wait else "")
         delay = f"The alert joined a group with a group_interval of {text.limit(route.group_interval, 'duration')}."
         latest = max(group.latest, now + route.group_interval)
         return _Notification(self._before.asked, latest, delay, own_from=now)
 
-    def _on(self, route: Route, alert: Sighting, is_last: bool) -> Delivery:
+    def _delivery_on_route(self, route: Route, alert: Sighting, is_last: bool) -> Delivery:
+        """Returns what has become of the alert on one route so far, such as sent, muted or waiting."""
         now, to, key = self._now, (route.receiver,), key_of(alert)
         notifications, is_listed = self._notifications.setdefault(key, {}), key in self._routes
         if route.muted or not (is_listed or route.group in notifications):
             return Delivery(delivery.MUTED, now.at, to, route.muted)
         if route.group not in notifications:
-            notifications[route.group] = self._planned(alert, route)
+            notifications[route.group] = self._plan_notification(alert, route)
         own = notifications[route.group]
         if now.at >= own.earliest:
             if now.requests is None and is_listed:
@@ -130,7 +139,10 @@ class Tracker:
         return Delivery(delivery.WAITING if is_listed else delivery.ENDED, now.at, to, own.delay)
 
     def _is_sent(self, own: _Notification, route: Route, is_listed: bool) -> bool:
-        """Adds the requests since the previous answer to `own`, and says whether one must have been this alert's."""
+        """Returns whether a successful request must have been this alert's notification.
+
+        It first adds the requests since the previous answer to `own`.
+        """
         before, now = self._before, self._now
         if not before.requests or not now.requests:
             return False

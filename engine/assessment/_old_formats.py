@@ -2,12 +2,14 @@
 
 
 def is_risk(kind: str, sentence: str) -> bool:
-    """A finding of format 3 has no `class`. Only its sentence tells that a single point had one node."""
+    """Returns whether a finding of format 3 is a risk. That format has no `class`, so only the sentence tells that a
+    single point had one node.
+    """
     return kind == "blind-health-check" or (kind == "single-point" and " the only node of " in sentence)
 
 
 def later_kind(kind: str) -> str:
-    """The kind under which a finding of a baseline may come now; "" if it has not changed.
+    """Returns the kind that a baseline's finding may have today, or "" if it has not changed.
 
     Earlier releases reported a thread that ended as no-reconnect.
     """

@@ -8,12 +8,12 @@ Call = tuple[str, str]  # the caller and its dependency
 
 
 def service(plan: Plan, name: str) -> Service:
-    """A host that is no service has no nodes."""
+    """Returns the plan's service of this name, or one without nodes for a host that is no service."""
     return next((known for known in plan.services if known.name == name), None) or Service(name, "", 0)
 
 
 def calls(plan: Plan) -> list[Call]:
-    """Every arrow of the map, and those that only a step names."""
+    """Returns every caller and dependency of the service map, and the pairs that only a step names."""
     declared = [(s.name, name) for s in plan.services for name in (*s.depends_on, *s.optional)]
     named = [
         (caller, step.dependency)
@@ -29,15 +29,15 @@ def is_optional(plan: Plan, call: Call) -> bool:
 
 
 def path(plan: Plan, start: str, end: str) -> list[Call] | None:
-    """The shortest chain of calls, without an optional one if there is such a chain. None where there is no way."""
+    """Returns the shortest chain of calls, if possible without an optional one, or None if there is none."""
     every = calls(plan)
     optional = {(caller.name, name) for caller in plan.services for name in caller.optional}
-    required = shortest([call for call in every if call not in optional], start, end)
-    return shortest(every, start, end) if required is None else required
+    required = shortest_chain([call for call in every if call not in optional], start, end)
+    return shortest_chain(every, start, end) if required is None else required
 
 
-def shortest(usable: list[Call], start: str, end: str) -> list[Call] | None:
-    """The shortest chain of these calls. None where there is no way."""
+def shortest_chain(usable: list[Call], start: str, end: str) -> list[Call] | None:
+    """Returns the shortest chain of these calls from `start` to `end`, or None if there is none."""
     found: dict[str, list[Call]] = {start: []}
     waiting = deque([start])
     while waiting:
@@ -50,12 +50,12 @@ def shortest(usable: list[Call], start: str, end: str) -> list[Call] | None:
 
 
 def first_optional(plan: Plan, chain: list[Call]) -> Call | None:
-    """The call that should keep a failure at the end of the chain from users."""
+    """Returns the first optional call, which should keep a failure at the chain's end from users."""
     return next((call for call in chain if is_optional(plan, call)), None)
 
 
 def in_background(plan: Plan, name: str) -> bool:
-    """Whether no journey waits for the service, as for a worker."""
+    """Returns whether no journey waits for the service, as for a worker."""
     starts = {journey.service for journey in plan.journeys} or {plan.entry}
     is_reached = any(path(plan, start, name) is not None for start in starts)
     return service(plan, name).kind == "worker" or not is_reached

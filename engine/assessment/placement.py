@@ -25,10 +25,10 @@ class WeakSpot(NamedTuple):
 
 def places_to_test(services: Sequence[Target]) -> list[Place]:
     """Returns the zones if there are at least two, and likewise the hosts."""
-    return _of_several(places.places_in(services))
+    return _keep_kinds_with_several(places.places_in(services))
 
 
-def _of_several(found: Sequence[Place]) -> list[Place]:
+def _keep_kinds_with_several(found: Sequence[Place]) -> list[Place]:
     return [place for place in found if sum(other.kind == place.kind for other in found) > 1]
 
 
@@ -39,12 +39,12 @@ def with_placement(summary: Service, service: Target, quorum: Quorum) -> Service
 
 
 def find_weak_spot(service: Service, lost: Collection[str], place: Place) -> WeakSpot | None:
-    """Returns None if the service has enough nodes left without the `lost` ones."""
+    """Returns what the service loses with the `lost` nodes, its quorum or all nodes, or None if enough remain."""
     name, kind = service.name, place.kind
     within = "in" if kind == "zone" else "on"
     lost_votes, size = sum(voter in lost for voter in service.voters), service.quorum_size
     if lost_votes and 2 * lost_votes >= size and len(lost) < service.nodes:
-        voter = kinds.of(service.kind).voter
+        voter = kinds.facts_of(service.kind).voter
         share = f"{lost_votes} of the {size} {voter}s" if size > 1 else f"the only {voter}"
         fix = f"Spread the {voter}s of {name} over three {kind}s, so that most of them outlast the loss of any one."
         if size < 3:
@@ -64,7 +64,7 @@ def find_weak_spot(service: Service, lost: Collection[str], place: Place) -> Wea
 def warnings_of(services: Sequence[Service]) -> list[str]:
     """Returns a sentence for each weak spot, and names the nodes that no loss of a zone or host would hit."""
     words = sorted({word for service in services for own in service.places.values() for word in own})
-    tested = _of_several(list(filter(None, map(places.read_place, words))))
+    tested = _keep_kinds_with_several(list(filter(None, map(places.read_place, words))))
     found = []
     for kind in places.KINDS:
         if own := [place for place in tested if place.kind == kind]:
@@ -74,7 +74,7 @@ def warnings_of(services: Sequence[Service]) -> list[str]:
 
 
 def _warn_of_place(services: Sequence[Service], place: Place) -> Iterator[str]:
-    """A single node has to be on some host, so that needs no warning."""
+    """Yields a warning for each service that can't lose this place. A single node's host needs none."""
     for service in (each for each in services if each.nodes > 1 or place.kind == "zone"):
         there = [node for node, words in service.places.items() if place.word in words]
         if spot := find_weak_spot(service, there, place):

@@ -50,7 +50,7 @@ def ending_verb_of(kind: str) -> str:
 
 
 def store_key(service: str, question: str) -> str:
-    """The key of the step that asks one question of a store."""
+    """Returns the key of the step that asks one question of a store."""
     return f"{service} ({question})"
 
 
@@ -201,47 +201,47 @@ class Step(JsonObject):
 
     @property
     def is_experiment(self) -> bool:
-        """Whether it runs a saved experiment. Its `document` then only names the faults."""
+        """Returns whether the step runs a saved experiment. Its `document` then only names the faults."""
         return self.asked == (EXPERIMENT,)
 
     @property
     def lost_place(self) -> places.Place | None:
-        """The zone or host that its one entry of `faults` loses. Each service's part has its own id in `questions`."""
+        """Returns the zone or host that the step loses, if any. Each service's part has its own id in `questions`."""
         return place_lost_in(next(iter(self.questions.values()), ""))
 
     @property
     def faults(self) -> list[Json]:
-        """The entries of its document, where a lost zone or host is one fault for each service."""
+        """Returns the document's faults, with a lost zone or host split into one fault for each service."""
         entries: list[Json] = self.document.get("faults", [])
         return losses.split_entries(entries, self.service) if self.lost_place else entries
 
     @property
     def is_repeat(self) -> bool:
-        """Whether it repeats a loss with other client options."""
+        """Returns whether the step repeats a loss with other client options."""
         return self.writes_data and self.key.endswith(SAFER_CLIENT)
 
     @property
     def repeats(self) -> str:
-        """The key of the step whose loss it repeats."""
+        """Returns the key of the step whose loss this one repeats."""
         return self.key.removesuffix(SAFER_CLIENT)
 
     def question(self, fault: str) -> str:
-        """What the fault with this id asks; "" for none. Each pulse of a fault, such as f0.2, asks the same."""
+        """Returns the question of the fault with this id, or "". Each pulse, such as f0.2, asks the same."""
         return self.questions.get(fault.partition(".")[0], "")
 
     @property
     def asked(self) -> tuple[str, ...]:
-        """Its questions in order. Several faults may ask the same one."""
+        """Returns the step's questions in order, each once, although several faults may ask the same."""
         return tuple(dict.fromkeys(self.questions.values()))
 
     @property
     def whole(self) -> str:
-        """The key of the planned step of which this one is a part, or else its own."""
+        """Returns the key of the planned step of which this one is a part, or else its own key."""
         key, _, questions = self.key.rpartition(PART)
         return key if key and questions == ",".join(self.asked) else self.key
 
     def only(self, questions: Collection[str]) -> "Step":
-        """The part of the step that asks these questions. Its faults are numbered anew."""
+        """Returns the part of the step that asks these questions, with its faults numbered anew."""
         if all(question in questions for question in self.asked):
             return self
         if not self.document["faults"]:
@@ -260,7 +260,7 @@ class Step(JsonObject):
 
     @property
     def endings(self) -> list[tuple[str, str, str]]:
-        """The question, the verb and the service of each fault that kills, stops or restarts nodes."""
+        """Returns the question, verb and service of each fault that kills, stops or restarts nodes."""
         return [
             (self.question(f"f{i}"), verb, fault.get("service", self.service))
             for i, fault in enumerate(self.faults)
@@ -269,7 +269,7 @@ class Step(JsonObject):
 
     @property
     def node_actions(self) -> list[tuple[str, str]]:
-        """The verb and the service of each of `endings`, as a warning names them."""
+        """Returns the verb and the service of each fault that ends nodes, as a warning words them."""
         return [
             ("deletes" if verb == "kills" and service in self.deletes_pods_of else verb, service)
             for _, verb, service in self.endings
@@ -277,22 +277,22 @@ class Step(JsonObject):
 
     @property
     def changes(self) -> list[tuple[str, str, str]]:
-        """As `endings`, of each fault that changes a store or fails a disk."""
+        """Returns the question, action and service of each fault that changes a store or fails a disk."""
         return [
             (self.question(f"f{i}"), warning.action, fault.get("service", self.service))
             for i, fault in enumerate(self.document.get("faults", ()))
             for key in fault
-            if (warning := faults.named(key).data_warning)
+            if (warning := faults.find_fault_class(key).data_warning)
         ]
 
     @property
     def data_warnings(self) -> list[tuple[str, DataWarning, str]]:
-        """The kind, the warning and the service of each of `changes`."""
+        """Returns the kind, warning and service of each fault that changes a store or fails a disk."""
         return [
             (key, warning, fault.get("service", self.service))
             for fault in self.document.get("faults", ())
             for key in fault
-            if (warning := faults.named(key).data_warning)
+            if (warning := faults.find_fault_class(key).data_warning)
         ]
 
     @property
@@ -300,7 +300,7 @@ class Step(JsonObject):
         """Says that a step about calls pauses or stops the dependency, which hits all its callers; "" otherwise."""
         if not self.key.startswith(ALL_CALLS):
             return ""
-        kinds = [faults.named(key) for fault in self.document.get("faults", ()) for key in fault]
+        kinds = [faults.find_fault_class(key) for fault in self.document.get("faults", ()) for key in fault]
         verbs = []
         if any(FaultTrait.FREEZES in kind.traits for kind in kinds):
             verbs.append("pauses")
@@ -309,7 +309,7 @@ class Step(JsonObject):
         return f"{capitalize(join(verbs))} {self.dependency} itself, for all its callers." if verbs else ""
 
     def with_warning(self) -> "Step":
-        """The step with the `warning` that is true of its faults."""
+        """Returns the step with a `warning` that says what its faults kill, restart or change."""
         verbs: dict[str, dict[str, None]] = {}  # by service, in order
         for verb, service in self.node_actions:
             verbs.setdefault(service, {})[verb] = None
@@ -446,27 +446,27 @@ class Plan(JsonObject):
     objectives: Annotated[Objectives, "that its questions must meet"] = field(default_factory=Objectives)
 
     def __post_init__(self) -> None:
-        """The plans of earlier releases have only the objective of a store."""
+        """Takes the objectives from the store's setup, where plans of earlier releases have them."""
         if not self.objectives and self.store and self.store.max_lost_writes:
             object.__setattr__(self, "objectives", Objectives(max_lost_writes=self.store.max_lost_writes))
 
     @property
     def all_steps(self) -> tuple[Step, ...]:
-        """The steps that ask questions, and then those that run saved experiments."""
+        """Returns the steps that ask questions, and then those that run saved experiments."""
         return *self.steps, *self.experiments
 
     @property
     def is_only_of_store(self) -> bool:
-        """Whether all steps run under a workload on the entry service."""
+        """Returns whether all steps run under a workload on the entry service."""
         return bool(self.steps) and all(step.writes_data for step in self.steps)
 
     @property
     def unasked_repairs(self) -> list[Step]:
-        """The repairs that may run without a further request from a person."""
+        """Returns the repairs that may run without a further request from a person."""
         return [step for step in self.repairs if self.restarts or step.only_after]
 
     def step(self, key: str) -> Step:
-        """The step or the part of a step with this key. Raises KeyError."""
+        """Returns the step, or the part of a step, with this key. Raises KeyError."""
         steps = {step.key: step for step in (*self.all_steps, *self.repairs)}
         if key in steps:
             return steps[key]

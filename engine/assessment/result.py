@@ -59,7 +59,7 @@ class Resolution(JsonObject):
 
     @property
     def text(self) -> str:
-        """`Accepted by ada on 2026-03-01: “It is replaced soon”`."""
+        """Returns words such as `Accepted by ada on 2026-03-01: “It is replaced soon”`."""
         parts = [self.state.capitalize(), self.by and f"by {self.by}", self.at and f"on {self.at[:10]}"]
         return " ".join(filter(None, parts)) + (f": “{self.reason}”" if self.reason else "")
 
@@ -137,11 +137,11 @@ class Finding(JsonObject):
         return replace(found, class_=RISK) if was_risk else found
 
     def is_about(self, subject: rules.About) -> bool:
-        return subject in rules.named(self.kind).about
+        return subject in rules.get_rule(self.kind).about
 
     @property
     def cases(self) -> tuple[Case, ...]:
-        """All faults that showed it, first the one that it quotes."""
+        """Returns all faults that showed the finding, first the one that it quotes."""
         return Case(**{each.name: getattr(self, each.name) for each in fields(Case)}), *self.other_cases
 
     def split_by_case(self) -> list[Self]:
@@ -149,7 +149,7 @@ class Finding(JsonObject):
         return [replace(self, **vars(case), other_cases=()) for case in self.cases]
 
     def is_closed_by(self, cleared: Sequence["Cleared"]) -> bool:
-        """Whether each fault that showed it has passed."""
+        """Returns whether each fault that showed the finding has now passed."""
         return all(any(each.closes(case) for each in cleared) for case in self.split_by_case())
 
     @property
@@ -162,7 +162,7 @@ class Finding(JsonObject):
 
     @property
     def line(self) -> int:
-        """The number in `location`, or 0."""
+        """Returns the line number in `location`, or 0."""
         return int(self.location.rpartition(":")[2]) if self.location else 0
 
     @property
@@ -171,11 +171,11 @@ class Finding(JsonObject):
 
     @property
     def title(self) -> str:
-        return self.label or str(getattr(rules.named(self.kind), "title", self.kind))
+        return self.label or str(getattr(rules.get_rule(self.kind), "title", self.kind))
 
     @property
     def place(self) -> str:
-        """What follows the title: `from shop to cache`, or `in cache`."""
+        """Returns the words that follow the title, such as `from shop to cache` or `in cache`."""
         if self.is_between:
             return f"between {self.service} and {self.dependency}"
         is_of_calls = self.is_about(rules.About.CALLS) and self.dependency not in ("", self.service)
@@ -183,13 +183,13 @@ class Finding(JsonObject):
 
     @property
     def lines(self) -> list[str]:
-        """The finding, its cause and its fix, for a terminal."""
+        """Returns the finding, its cause and its fix as lines for a terminal."""
         details = filter(None, [self.cause, f"{self.fix_label}: {self.fix}"])
         return [f"{self.title} {self.place} ({self.severity}): {self.text}", *(f"  {d}" for d in details)]
 
     @property
     def hint(self) -> str:
-        """The location, or else the start of the fix: one line for lists, with code in backticks."""
+        """Returns one line for lists: the location in backticks, or else the start of the fix."""
         return f"`{self.location}`" if self.location else str(_FIRST_SENTENCE.findall(self.fix)[0])
 
 
@@ -212,9 +212,10 @@ class Cleared(JsonObject):
     is_inconclusive: Annotated[bool, "whether its run was, and so closes nothing"] = False
 
     def closes(self, finding: Finding, *, is_same_test: bool | None = None) -> bool:
-        """Whether the fault repeats the one that showed the finding, and proves its fix.
+        """Returns whether this fault repeats the one that showed the finding, and proves its fix.
 
-        Only in the same test may it end sooner, because its condition was met sooner. By default it is an assessment's.
+        Only in the same test may it end sooner, because its condition was met sooner. An assessment's finding counts as
+        the same test by default.
         """
         may_end_early = not finding.experiment if is_same_test is None else is_same_test
         may_end_early |= finding.is_about(rules.About.TIMEOUT)  # any call that was given up proves one
@@ -226,7 +227,7 @@ class Cleared(JsonObject):
         )
 
     def contradicts(self, finding: Finding) -> bool:
-        """Whether the same question did not show the finding this time."""
+        """Returns whether the same question ran again and did not show the finding."""
         if any(key_suffixes.may_be_same(finding.key, key) for key in self.other_than):
             return False
         if self.entries and not (finding.shown_by and {*finding.shown_by} <= {*self.entries}):
@@ -287,7 +288,7 @@ class KindState(JsonObject):
 
     @property
     def title(self) -> str:
-        return getattr(rules.named(self.kind), "title", self.kind)
+        return getattr(rules.get_rule(self.kind), "title", self.kind)
 
     @property
     def label(self) -> str:
@@ -297,7 +298,7 @@ class KindState(JsonObject):
 
     @property
     def heading(self) -> str:
-        """The reason where there is one, for a list that has no column for reasons."""
+        """Returns the reason if there is one, or else the label, for a list without a column for reasons."""
         return self.reason or self.label
 
 
@@ -320,7 +321,7 @@ class Answer(JsonObject):
     wrong: Annotated[int, "successful answers that had lost their content"] = 0
 
     def has(self, trait: questions.Trait) -> bool:
-        return trait in questions.named(self.question).traits
+        return trait in questions.get_question(self.question).traits
 
 
 @dataclass(frozen=True)
@@ -469,7 +470,7 @@ class Report(JsonObject):
 
     @property
     def fixed_since(self) -> str:
-        """`1 of 3 fixed since`, or "" if none is."""
+        """Returns words such as `1 of 3 fixed since`, or "" if no finding is fixed."""
         return f"{len(self.closed_keys):,} of {len(self.findings):,} fixed since" if self.closed_keys else ""
 
     def fails_on(self, finding: Finding) -> bool:
@@ -485,12 +486,12 @@ class Report(JsonObject):
 
     @property
     def journeys(self) -> tuple[str, ...]:
-        """The rows of the matrix."""
+        """Returns the journeys that form the rows of the matrix."""
         return tuple(dict.fromkeys(cell.journey for cell in self.matrix))
 
     @property
     def columns(self) -> tuple[tuple[str, str], ...]:
-        """The columns of the matrix: each caller with a dependency."""
+        """Returns the columns of the matrix: each caller with a dependency."""
         return tuple(dict.fromkeys((cell.service, cell.dependency) for cell in self.matrix))
 
     def cell(self, journey: str, service: str, dependency: str) -> Cell | None:

@@ -21,12 +21,12 @@ class Checker(ABC):
         """Times in the findings are monotonic ns, as in the history. Raises BadInput for an unknown operation."""
 
     def live(self) -> OnlineChecker | None:
-        """A checker for a history that still grows; None where only a whole history can be checked."""
+        """Returns a checker for a growing history, or None if only a whole one can be checked."""
         return None
 
 
-def shown(op: Op, *, maybe: bool | None = None, version: int | None = None) -> ShownOperation:
-    """An operation as part of a finding; times are monotonic ns, `completed` is null for one that never ended."""
+def describe_operation(op: Op, *, maybe: bool | None = None, version: int | None = None) -> ShownOperation:
+    """Returns an operation for a finding. Times are monotonic ns; `completed` is None if it never ended."""
     operation: ShownOperation = {
         "index": op.index,
         "process": op.process,
@@ -50,8 +50,8 @@ def shown(op: Op, *, maybe: bool | None = None, version: int | None = None) -> S
     return operation
 
 
-def of_key(key: Any) -> FindingDetails:
-    """The key of a finding, which has none where there is only one object."""
+def key_details(key: Any) -> FindingDetails:
+    """Returns a finding's `key` entry, or no entry if the history has only one object."""
     return {} if key is None else {"key": key}
 
 

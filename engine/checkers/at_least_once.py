@@ -2,7 +2,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from engine.checkers import Checker, of_key, shown
+from engine.checkers import Checker, describe_operation, key_details
 from engine.formats.text import count
 from engine.history import History
 from engine.history.queue_messages import Messages, messages
@@ -24,8 +24,10 @@ class AtLeastOnce(Checker):
         refuse_others(history.columns, "queue", SPECS.get("queue").names)
         by_key = {key: messages(ops) for key, ops in history.by_key().items()}
         queues = by_key.values()
-        lost = [finding for key, queue in by_key.items() for finding in _lost(key, queue)]
-        unexpected = [finding for key, queue in by_key.items() for finding in _unexpected(key, queue)]
+        lost = [finding for key, queue in by_key.items() for finding in _find_lost_messages(key, queue)]
+        unexpected = [
+            finding for key, queue in by_key.items() for finding in _find_unexpected_messages(key, queue)
+        ]
         acknowledged = sum(len(queue.acknowledged) for queue in queues)
         total = count(acknowledged, "acknowledged message")
         if lost or unexpected:
@@ -43,27 +45,27 @@ class AtLeastOnce(Checker):
         return Judgement(NAME, Verdict.HELD, f"none of {total} is lost{again}", EXPECTED, "0 lost")
 
 
-def _lost(key: Any, queue: Messages) -> Iterator[Finding]:
+def _find_lost_messages(key: Any, queue: Messages) -> Iterator[Finding]:
     for number, op in enumerate(queue.lost):
         finding: Finding = {
             "kind": "lost",
-            **of_key(key),
+            **key_details(key),
             "element": op.value,
             "acknowledged_at": op.completed,
             "process": op.process,
             "index": op.index,
         }
         if number < MAX_SHOWN and queue.final:
-            finding["operations"] = [shown(op), shown(queue.final)]
+            finding["operations"] = [describe_operation(op), describe_operation(queue.final)]
         yield finding
 
 
-def _unexpected(key: Any, queue: Messages) -> Iterator[Finding]:
+def _find_unexpected_messages(key: Any, queue: Messages) -> Iterator[Finding]:
     values = (value for value in queue.deliveries if value not in queue.possible)
     for number, value in enumerate(values):
         why = "its enqueue certainly failed" if value in queue.failed else "no client enqueued it"
-        finding: Finding = {"kind": "unexpected", **of_key(key), "value": value}
+        finding: Finding = {"kind": "unexpected", **key_details(key), "value": value}
         finding["why"], finding["origin"] = f"it came out, and {why}", why
         if number < MAX_SHOWN:
-            finding["operations"] = [shown(queue.first_taken[value])]
+            finding["operations"] = [describe_operation(queue.first_taken[value])]
         yield finding

@@ -2,7 +2,7 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
-from engine.checkers import Checker, shown
+from engine.checkers import Checker, describe_operation
 from engine.formats.text import count
 from engine.history import History, Op
 from engine.history.specs import REGISTRY as SPECS
@@ -32,29 +32,29 @@ class Bank(Checker):
                 reads.append(op)
         if not reads:
             headline = "the accounts were never read"
-            return Judgement(NAME, Verdict.UNKNOWN, headline, self._expected(None), "unknown")
-        total = self._total(reads)
+            return Judgement(NAME, Verdict.UNKNOWN, headline, self._describe_expectation(None), "unknown")
+        total = self._expected_total(reads)
         accounts = Counter(frozenset(op.result) for op in reads).most_common(1)[0][0]
-        findings = [finding for op in reads for finding in self._wrong(op, total, accounts)]
+        findings = [finding for op in reads for finding in self._find_anomalies(op, total, accounts)]
         if findings:
             wrong = len({finding["operations"][0]["index"] for finding in findings})
             headline = f"{wrong:,} of {count(len(reads), 'read')} {'is' if wrong == 1 else 'are'} wrong"
-            measured, expected = f"{wrong:,} wrong", self._expected(total)
+            measured, expected = f"{wrong:,} wrong", self._describe_expectation(total)
             return Judgement(NAME, Verdict.VIOLATED, headline, expected, measured, findings[:MAX_FINDINGS])
         headline = f"{count(len(reads), 'read')}, each with the total of {total}"
-        return Judgement(NAME, Verdict.HELD, headline, self._expected(total), "0 wrong")
+        return Judgement(NAME, Verdict.HELD, headline, self._describe_expectation(total), "0 wrong")
 
-    def _expected(self, total: Any) -> str:
+    def _describe_expectation(self, total: Any) -> str:
         return f"the total of all accounts is {'always the same' if total is None else total}"
 
-    def _total(self, reads: list[Op]) -> Any:
+    def _expected_total(self, reads: list[Op]) -> Any:
         if self.total is not None:
             return self.total
-        return Counter(_sum(op) for op in reads).most_common(1)[0][0]
+        return Counter(_total_balance(op) for op in reads).most_common(1)[0][0]
 
-    def _wrong(self, op: Op, total: Any, accounts: frozenset[str]) -> list[Finding]:
+    def _find_anomalies(self, op: Op, total: Any, accounts: frozenset[str]) -> list[Finding]:
         anomalies = []
-        if (balances := _sum(op)) != total:
+        if (balances := _total_balance(op)) != total:
             anomalies.append(("wrong total", f"the balances make {balances}, not {total}"))
         if op.result.keys() != accounts:
             odd = ", ".join(sorted(map(str, op.result.keys() ^ accounts)))
@@ -63,8 +63,8 @@ class Bank(Checker):
         if overdrawn and not self.negative:
             verb = "is" if len(overdrawn) == 1 else "are"
             anomalies.append(("overdrawn", f"{', '.join(overdrawn)} {verb} below nothing"))
-        return [{"kind": kind, "why": why, "operations": [shown(op)]} for kind, why in anomalies]
+        return [{"kind": kind, "why": why, "operations": [describe_operation(op)]} for kind, why in anomalies]
 
 
-def _sum(op: Op) -> Any:
+def _total_balance(op: Op) -> Any:
     return sum(balance or 0 for balance in op.result.values())

@@ -4,7 +4,7 @@ from typing import ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
-from engine.checkers import Checker, of_key, shown
+from engine.checkers import Checker, describe_operation, key_details
 from engine.checkers.shared.live_counts import Sums, why_out_of_bounds
 from engine.errors import BadInput, Problem
 from engine.formats.text import count
@@ -58,11 +58,11 @@ class _KeyCheck:
         self.c = c = history.columns
         self.adds = rows[(c.named("add") & (c.outcome != Outcome.FAIL))[rows]]
         self.reads = rows[(c.named("read") & (c.outcome == Outcome.OK))[rows]]
-        self.added = self._numbers(c.value, self.adds)
-        self.read = self._numbers(c.result, self.reads)
+        self.added = self._decode_numbers(c.value, self.adds)
+        self.read = self._decode_numbers(c.result, self.reads)
 
-    def _numbers(self, codes: Ints, rows: Ints) -> Numbers:
-        """Raises BadInput for the first value that is no number."""
+    def _decode_numbers(self, codes: Ints, rows: Ints) -> Numbers:
+        """Returns the rows' values as floats. Raises BadInput for the first that is not a number."""
         values = [self.c.values.values[code] for code in codes[rows].tolist()]
         for row, value in zip(rows.tolist(), values, strict=True):
             if isinstance(value, bool) or not isinstance(value, int | float):
@@ -74,13 +74,13 @@ class _KeyCheck:
     def findings(self) -> list[Finding]:
         lowest, highest = self._bounds()
         outside = np.flatnonzero((self.read < lowest) | (self.read > highest))
-        findings = [self._out_of_bounds(int(i), lowest[i], highest[i]) for i in outside]
+        findings = [self._out_of_bounds_finding(int(i), lowest[i], highest[i]) for i in outside]
         if len(self.added) and self.added.min() < 0:
             return findings
-        return findings + self._falls(set(outside.tolist()))
+        return findings + self._find_decreases(set(outside.tolist()))
 
     def _bounds(self) -> tuple[Numbers, Numbers]:
-        """The lowest and the highest possible sum at each read.
+        """Returns the lowest and the highest possible sum at each read.
 
         An add certainly counts if it ended before the read began, and possibly if it began before the read ended.
         """
@@ -101,17 +101,17 @@ class _KeyCheck:
         highest = sums(positive, by_start, possible) + sums(negative, by_end, certain)
         return lowest, highest
 
-    def _out_of_bounds(self, i: int, lowest: float, highest: float) -> Finding:
+    def _out_of_bounds_finding(self, i: int, lowest: float, highest: float) -> Finding:
         (op,) = self.history.at([self.reads[i]])
         return {
             "kind": "out of bounds",
-            **of_key(op.key),
+            **key_details(op.key),
             "why": why_out_of_bounds(op.result, lowest, highest),
-            "operations": [shown(op)],
+            "operations": [describe_operation(op)],
         }
 
-    def _falls(self, known: set[int]) -> list[Finding]:
-        """Reads of a lower number than an earlier read gave; without the `known` findings."""
+    def _find_decreases(self, known: set[int]) -> list[Finding]:
+        """Finds reads that returned less than an earlier read, except the `known` ones."""
         c = self.c
         read_end = c.completed[self.reads]
         by_end = np.argsort(read_end, kind="stable")
@@ -128,9 +128,9 @@ class _KeyCheck:
             findings.append(
                 {
                     "kind": "fallen",
-                    **of_key(first.key),
+                    **key_details(first.key),
                     "why": f"{second.result} was read after {first.result}, although nothing was subtracted",
-                    "operations": [shown(first), shown(second)],
+                    "operations": [describe_operation(first), describe_operation(second)],
                 }
             )
         return findings

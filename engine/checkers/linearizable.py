@@ -5,13 +5,13 @@ from typing import ClassVar, NamedTuple
 
 import numpy as np
 
-from engine.checkers import Checker, shown
-from engine.checkers.shared.core import Core, core
+from engine.checkers import Checker, describe_operation
+from engine.checkers.shared.core import Core, find_core
 from engine.checkers.shared.live import Registers
 from engine.checkers.shared.order import candidate_order
 from engine.checkers.shared.registers import WORDS
 from engine.checkers.shared.replay import MAX_BRUTE_FORCE, Step, brute_force_order, replay_error, steps
-from engine.checkers.shared.search import Search, SearchResult, search, searching
+from engine.checkers.shared.search import Search, SearchResult, search, start_search
 from engine.checkers.shared.wrong_answer import as_finding, wrong_answer
 from engine.checkers.shared.zones import Zones, zones
 from engine.checkers.versions import VersionOrder
@@ -25,7 +25,7 @@ from engine.parameters import param
 from engine.records.causes import Cause, Reason
 from engine.records.samples import Outcome
 from engine.records.verdict import Finding, Judgement, Verdict
-from engine.runtime.garbage import paused
+from engine.runtime.garbage import pause_collector
 
 NAME = "linearizable"
 EXPECTED = "every answer fits a single copy of the data, changed by one operation at a time"
@@ -53,7 +53,7 @@ class Linearizable(Checker):
         refuse_others(history.columns, self.spec, spec.names)
         if not (history.columns.outcome == Outcome.OK).any():
             return self.judgement(Verdict.UNKNOWN, "no operation was answered, so none could be wrong", [])
-        with paused():
+        with pause_collector():
             return _Check(self, spec, history, deadline).judge()
 
     def live(self) -> OnlineChecker | None:
@@ -94,7 +94,7 @@ class _Check:
         words = WORDS.get(self.spec.name)
         result = zones(self.c, words) if words else Zones(np.unique(self.c.key))
         for key, rows in result.violated.items():
-            self._explain_zones(key, rows)
+            self._report_zone_violation(key, rows)
         self.violated += result.others
         hard = result.hard[~self._held_by_versions()[result.hard]]
         self._search(hard)
@@ -103,14 +103,14 @@ class _Check:
         return self._judgement()
 
     def _held_by_versions(self) -> Bools:
-        """By code of the key: does the order of the versions explain all answers?"""
+        """Returns, for each key's code, whether the order of its versions explains all answers."""
         words = WORDS.get(self.spec.name)
         if words is None or self.c.version is None:
             return np.zeros(len(self.c.keys), bool)
-        return VersionOrder(self.history, words).held()
+        return VersionOrder(self.history, words).linearizable_keys()
 
-    def _rows_of(self, keys: Ints) -> Iterator[tuple[int, Ints]]:
-        """The rows of each key; those of all keys together where the operations of the spec use several keys."""
+    def _rows_by_key(self, keys: Ints) -> Iterator[tuple[int, Ints]]:
+        """Yields each key with its rows, or all rows at once if the spec's operations span keys."""
         if not self.spec.keyed:
             yield 0, np.arange(len(self.c))
             return
@@ -121,9 +121,14 @@ class _Check:
         for part in np.split(rows, np.flatnonzero(np.diff(self.c.key[rows])) + 1):
             yield int(self.c.key[part[0]]), part
 
-    def _explain_zones(self, key: int, rows: Ints) -> None:
+    def _report_zone_violation(self, key: int, rows: Ints) -> None:
         self.violated += 1
-        self._report(key, core(self.spec, steps(self.spec, self.history.at(rows)), None, self._shrink_by()))
+        self._add_finding(
+            key,
+            find_core(
+                self.spec, steps(self.spec, self.history.at(rows)), None, self._get_shrinking_deadline()
+            ),
+        )
 
     def _search(self, keys: Ints) -> None:
         """Searches on all keys in turn, longer each time, so that a hard one does not hide an easy violation.
@@ -132,47 +137,49 @@ class _Check:
         """
         turns = FIRST_TURNS
         coming: Iterable[_KeySearch] = (
-            _KeySearch(key, key_steps, searching(self.spec, key_steps))
-            for key, rows in self._rows_of(keys)
+            _KeySearch(key, key_steps, start_search(self.spec, key_steps))
+            for key, rows in self._rows_by_key(keys)
             for key_steps in [steps(self.spec, self.history.at(rows))]
         )
         while True:
-            waiting = [search for search in coming if not self._go_on(search, turns)]
+            waiting = [search for search in coming if not self._advance_search(search, turns)]
             if not waiting or self.violated or time.monotonic() > self.deadline:
                 break
             coming = waiting
             turns *= 4
         self.undecided += len(waiting)
 
-    def _go_on(self, search: "_KeySearch", turns: int) -> bool:
-        """Does the search on a key come to its end within so many turns?"""
+    def _advance_search(self, search: "_KeySearch", turns: int) -> bool:
+        """Runs a key's search for up to `turns` turns, and returns whether it finished."""
         for _ in range(turns):
             try:
                 next(search.running)
             except StopIteration as ended:
-                return self._judge_key(search, ended.value)
+                return self._record_search_result(search, ended.value)
             if time.monotonic() > self.deadline:
                 break
         return False
 
-    def _judge_key(self, search: "_KeySearch", result: SearchResult) -> bool:
+    def _record_search_result(self, search: "_KeySearch", result: SearchResult) -> bool:
         if result.possible is None:
             self.undecided += 1
         elif result.possible is False:
             self.violated += 1
-            self._report(search.key, core(self.spec, search.steps, result.failed, self._shrink_by()))
+            self._add_finding(
+                search.key, find_core(self.spec, search.steps, result.failed, self._get_shrinking_deadline())
+            )
         elif self.checker.certify:
             self._certify(search.steps, result.order or [])
         return True
 
-    def _shrink_by(self) -> float:
-        """The common deadline for making counterexamples small, set at the first one: as long as the verdict took."""
+    def _get_shrinking_deadline(self) -> float:
+        """Returns the deadline for shrinking all counterexamples: as long again as the verdict took."""
         if self.shrinking_deadline is None:
             now = time.monotonic()
             self.shrinking_deadline = now + min(max(now - self.begin, MIN_SHRINKING), MAX_SHRINKING)
         return self.shrinking_deadline
 
-    def _report(self, key: int, core: Core) -> None:
+    def _add_finding(self, key: int, core: Core) -> None:
         if len(self.findings) >= MAX_FINDINGS:
             return
         finding: Finding = {"kind": "not linearizable"}
@@ -180,14 +187,14 @@ class _Check:
         if name is not None:
             finding["key"] = name
         sure = [step for step in core.steps if not step.optional]
-        finding["why"] = _why(core)
-        finding["operations"] = [shown(step.op, maybe=step.optional) for step in core.steps]
+        finding["why"] = _explain_core(core)
+        finding["operations"] = [describe_operation(step.op, maybe=step.optional) for step in core.steps]
         finding["from"] = min(step.start for step in sure)
         finding["to"] = max(step.end for step in sure)
         if wrong := wrong_answer(self.spec, core):
             finding["needed"] = as_finding(wrong)
         if self.checker.certify:
-            finding["certified"] = _confirm(self.spec, core)
+            finding["certified"] = _confirm_by_brute_force(self.spec, core)
         self.findings.append(finding)
 
     # Certificates
@@ -197,7 +204,7 @@ class _Check:
         if not self.spec.keyed:
             return
         keys = np.array([key for key in np.unique(self.c.key).tolist() if key not in done], np.int64)
-        for _, rows in self._rows_of(keys):
+        for _, rows in self._rows_by_key(keys):
             key_steps = steps(self.spec, self.history.at(rows))
             order = candidate_order(_as_register(key_steps))
             if order is None:
@@ -236,7 +243,7 @@ class _Check:
 
 
 def _as_register(steps: list[Step]) -> list[Step]:
-    """The gets and puts of a key-value store as reads and writes."""
+    """Renames the gets and puts of a key-value store to reads and writes."""
     names = {"get": "read", "put": "write"}
     return [
         replace(step, call=(names[step.call[0]], *step.call[1:])) if step.call[0] in names else step
@@ -244,15 +251,15 @@ def _as_register(steps: list[Step]) -> list[Step]:
     ]
 
 
-def _why(core: Core) -> str:
+def _explain_core(core: Core) -> str:
     sure = sum(not step.optional for step in core.steps)
     these = "this answer" if sure == 1 else f"these {sure} answers"
     start = "" if core.starts is None else ", whatever was there before"
     return f"no order of the operations explains {these}{start}"
 
 
-def _confirm(spec: Spec, core: Core) -> str:
-    """Tries every order of a core, if it is small enough."""
+def _confirm_by_brute_force(spec: Spec, core: Core) -> str:
+    """Tries every order of a small counterexample, and returns the outcome in words."""
     if len(core.steps) > MAX_BRUTE_FORCE:
         return f"not confirmed by brute force: its limit is {MAX_BRUTE_FORCE} operations, and this needs {len(core.steps)}"
     if brute_force_order(spec, core.steps, core.starts) is not None:

@@ -55,9 +55,9 @@ class _ListAnalysis(Analysis):
         self._add_edges()
 
     def _index_appends(self) -> bool:
-        """False where a value is appended twice to a key."""
+        """Sorts the appends by key and value. Returns False if a key gets the same value twice."""
         t = self.t
-        pairs = t.packed(self.append_key, t.value[self.appends])
+        pairs = t.pack_key_value(self.append_key, t.value[self.appends])
         self.pair_order = np.argsort(pairs, kind="stable")
         self.pairs = pairs[self.pair_order]
         again = np.flatnonzero(self.pairs[1:] == self.pairs[:-1])
@@ -70,13 +70,13 @@ class _ListAnalysis(Analysis):
         return not len(again)
 
     def _match_elements(self) -> None:
-        """For each element in `t.elements`: the step that read it, its place in the list, and its append."""
+        """Finds, for each element that was read, its read step, its place in the list and its append."""
         t = self.t
         lengths = t.length[t.given]
         begins = np.cumsum(lengths) - lengths
         self.read_step = np.repeat(t.given, lengths)
         self.place = np.arange(len(self.read_step)) - np.repeat(begins, lengths)
-        wanted = t.packed(t.key[self.read_step], t.elements)
+        wanted = t.pack_key_value(t.key[self.read_step], t.elements)
         self.element = np.full(len(wanted), -1, np.int64)
         if len(self.pairs):
             at = np.minimum(np.searchsorted(self.pairs, wanted), len(self.pairs) - 1)
@@ -87,7 +87,7 @@ class _ListAnalysis(Analysis):
         self._match_last_elements(begins)
 
     def _match_last_elements(self, begins: Ints) -> None:
-        """By read: the append of its last element. A list that is not given is a prefix of the longest of its key."""
+        """Finds the append of each read's last element. A list not given is a prefix of its key's longest."""
         t = self.t
         begin = np.full(len(t.txn), -1, np.int64)  # by step: where its list begins in `t.elements`
         begin[t.given] = begins
@@ -139,13 +139,13 @@ class _ListAnalysis(Analysis):
         self.note("G1a", aborted, explain)
 
     def _check_own_steps(self) -> None:
-        """Each read must agree with the earlier reads and appends of its own transaction.
+        """Checks that each read agrees with the earlier reads and appends of its own transaction.
 
         The steps are put into groups of one transaction and one key; `group` has their order, and all other arrays
         here are by position in it. `number` is the number of the append or read.
         """
         t = self.t
-        group = np.argsort(t.packed_txn(t.txn, t.key), kind="stable")
+        group = np.argsort(t.pack_txn_key(t.txn, t.key), kind="stable")
         self.updates = group[:0]
         if not len(group):
             return
@@ -163,22 +163,22 @@ class _ListAnalysis(Analysis):
         wrong = self.last[number[own]] != number[own - 1]
         place = self.order[number[own - 1]]
         is_in_list = (place >= 0) & (place < t.length[self.reads[number[own]]])
-        self._note_step("internal", group[own[wrong & ~is_in_list]], "lacks its own append")
-        self._note_step(
+        self._note_wrong_reads("internal", group[own[wrong & ~is_in_list]], "lacks its own append")
+        self._note_wrong_reads(
             "non-repeatable read", group[own[wrong & is_in_list]], "has more behind its own append"
         )
         # A read after a read must give the same list.
         again = later_reads[~follows_append]
         a, b = number[again], number[again - 1]
         changed = (self.last[a] != self.last[b]) | (t.length[self.reads[a]] != t.length[self.reads[b]])
-        self._note_step("non-repeatable read", group[again[changed]], "has changed")
+        self._note_wrong_reads("non-repeatable read", group[again[changed]], "has changed")
         self._check_growth(group, is_first, is_append, number, own[~wrong])
         self._check_own_order(group, is_first, is_append, number)
 
     def _check_growth(
         self, group: Ints, is_first: Bools, is_append: Bools, number: Ints, after_append: Ints
     ) -> None:
-        """After a read and n appends, the next read must be n elements longer."""
+        """Checks that after a read and n appends, the transaction's next read is n elements longer."""
         t = self.t
         position = np.arange(len(group))
         group_begin = np.maximum.accumulate(np.where(is_first, position, 0))
@@ -188,14 +188,16 @@ class _ListAnalysis(Analysis):
         after, before = after_append[has_before], before[has_before]
         growth = t.length[self.reads[number[after]]] - t.length[self.reads[number[before]]]
         wrong = after[growth != after - before - 1]
-        self._note_step("non-repeatable read", group[wrong], "has more than its own appends besides")
+        self._note_wrong_reads("non-repeatable read", group[wrong], "has more than its own appends besides")
 
     def _check_own_order(self, group: Ints, is_first: Bools, is_append: Bools, number: Ints) -> None:
-        """The appends of a transaction to a key must be in the list in their order, and not in its earlier reads."""
+        """Checks that a transaction's appends to a key are listed in order, and not in its earlier reads."""
         second = np.flatnonzero(is_append[1:] & is_append[:-1] & ~is_first[1:]) + 1
         a, b = self.order[number[second - 1]], self.order[number[second]]
         wrong = second[(b >= 0) & ((a < 0) | (a > b))]
-        self._note_step("internal", group[wrong], "has its appends in another order, or not all of them")
+        self._note_wrong_reads(
+            "internal", group[wrong], "has its appends in another order, or not all of them"
+        )
         position = np.arange(len(group))
         is_last = np.append(is_first[1:], True)
         next_append = np.minimum.accumulate(np.where(is_append, position, len(group))[::-1])[::-1]
@@ -204,9 +206,9 @@ class _ListAnalysis(Analysis):
         self.updates = number[reads[is_first[reads]]]
         place = self.order[number[next_append[reads]]]
         early = reads[(place >= 0) & (place < self.t.length[self.reads[number[reads]]])]
-        self._note_step("internal", group[early], "has what it appends only later")
+        self._note_wrong_reads("internal", group[early], "has what it appends only later")
 
-    def _note_step(self, kind: str, steps: Ints, why: str) -> None:
+    def _note_wrong_reads(self, kind: str, steps: Ints, why: str) -> None:
         t = self.t
 
         def explain(step: int) -> Explanation:
@@ -216,11 +218,11 @@ class _ListAnalysis(Analysis):
         self.note(kind, steps, explain)
 
     def _check_intermediate_reads(self) -> None:
-        """Other transactions must not see a list that ends before the last append of a transaction to it."""
+        """Finds reads of a list that ends before another transaction's last append to it (G1b)."""
         t = self.t
         is_final = np.ones(len(self.appends) + 1, bool)
         if len(self.appends):
-            order = np.argsort(t.packed_txn(self.append_txn, self.append_key), kind="stable")
+            order = np.argsort(t.pack_txn_key(self.append_txn, self.append_key), kind="stable")
             txn, key = self.append_txn[order], self.append_key[order]
             is_final[order[:-1]] = (txn[1:] != txn[:-1]) | (key[1:] != key[:-1])
         reader = t.txn[self.reads]
@@ -253,7 +255,7 @@ class _ListAnalysis(Analysis):
         self.note("lost update", same, explain)
 
     def _add_edges(self) -> None:
-        """On each key without a broken order: ww from append to append, wr to the readers, rw from these to the next."""
+        """Adds the ww, wr and rw dependencies of each key whose order of versions is intact."""
         t, graph = self.t, self.graph
         txn, key = self.append_txn, self.append_key
         place = self.order[:-1]
@@ -278,7 +280,7 @@ class _ListAnalysis(Analysis):
         self._add_unread(reader[~has_next], read_key[~has_next], ordered[next_append[ordered] < 0])
 
     def _add_unread(self, reader: Ints, key: Ints, last: Ints) -> None:
-        """Appends that no read shows come after the `last` one of each key that was read, and after its readers."""
+        """Orders the appends that no read shows after their key's `last` read append and its readers."""
         is_unread = (self.order[:-1] < 0) & self.committed[self.append_txn] & ~self.broken[self.append_key]
         pairs = np.unique(np.stack([self.append_key[is_unread], self.append_txn[is_unread]]), axis=1)
         later = (pairs[1], pairs[0])

@@ -2,7 +2,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
-from engine.checkers import Checker, of_key, shown
+from engine.checkers import Checker, describe_operation, key_details
 from engine.checkers.shared.anomalies import LATE_UPDATE, MISSING_UPDATES, ONE_HOLDER, TWO_HOLDERS
 from engine.formats import text
 from engine.history import History, Op, locks
@@ -27,7 +27,7 @@ class Lock(Checker):
         holdings = locks.holdings(history.ops)
         overlaps, updates = locks.overlaps(holdings), locks.updates(history.ops)
         longest_first = sorted(overlaps, key=lambda overlap: overlap.start - overlap.end)
-        findings = [*map(_two_holders, longest_first[:MAX_FINDINGS]), *_lost_updates(updates)]
+        findings = [*map(_two_holders_finding, longest_first[:MAX_FINDINGS]), *_find_lost_updates(updates)]
         if overlaps:
             headline = f"the lock had two holders in {len(overlaps):,} of {len(holdings):,} acquisitions"
             return Judgement(NAME, Verdict.VIOLATED, headline, ONE_HOLDER, "two holders", findings)
@@ -53,29 +53,33 @@ def _why_not_tested(ops: Sequence[Op], holdings: Sequence[Holding], updates: Upd
     return ""
 
 
-def _two_holders(overlap: Overlap) -> Finding:
+def _two_holders_finding(overlap: Overlap) -> Finding:
     first, second = overlap
     duration = text.seconds((overlap.end - overlap.start) / NS)
     operations = (first.acquire, second.acquire, first.release, second.release)
     return {
         "kind": TWO_HOLDERS,
-        **of_key(first.acquire.key),
+        **key_details(first.acquire.key),
         "why": f"clients {first.client} and {second.client} both had a valid lock for {duration}",
         "from": overlap.start,
         "to": overlap.end,
         "index": second.acquire.index,
-        "operations": [_shown(op, op) for op in operations if op],
+        "operations": [_describe_with_client(op, op) for op in operations if op],
     }
 
 
-def _lost_updates(updates: Updates) -> Iterator[Finding]:
+def _find_lost_updates(updates: Updates) -> Iterator[Finding]:
     for read, other, update in updates.overwrites[:MAX_FINDINGS]:
         late, overwritten = locks.client_of(update), locks.client_of(other)
         yield {
             "kind": LATE_UPDATE,
             "why": f"client {late} wrote from an outdated read, and overwrote the update of client {overwritten}",
             "index": update.index,
-            "operations": [_shown(read, update), _shown(other, other), _shown(update, update)],
+            "operations": [
+                _describe_with_client(read, update),
+                _describe_with_client(other, other),
+                _describe_with_client(update, update),
+            ],
         }
     if updates.lost and not updates.overwrites and (final := updates.final_read):
         acknowledged = text.count(updates.acknowledged, "acknowledged update")
@@ -83,12 +87,12 @@ def _lost_updates(updates: Updates) -> Iterator[Finding]:
             "kind": MISSING_UPDATES,
             "why": f"the counter was {final.result or 0:,} after {acknowledged}",
             "index": final.index,
-            "operations": [shown(final)],
+            "operations": [describe_operation(final)],
         }
 
 
-def _shown(op: Op, named_by: Op) -> ShownOperation:
-    """Shows a client under one number throughout, as the report's chart does."""
-    operation = shown(op)
+def _describe_with_client(op: Op, named_by: Op) -> ShownOperation:
+    """Describes `op` under the client number of `named_by`, as the report's chart numbers clients."""
+    operation = describe_operation(op)
     operation["process"] = locks.client_of(named_by)
     return operation

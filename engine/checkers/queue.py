@@ -5,7 +5,7 @@ from typing import Any, ClassVar
 
 import numpy as np
 
-from engine.checkers import Checker, of_key, shown
+from engine.checkers import Checker, describe_operation, key_details
 from engine.checkers.shared.anomalies import summary
 from engine.checkers.shared.live_counts import Values
 from engine.checkers.shared.replay import MAX_BRUTE_FORCE, brute_force_order, replay_error, steps
@@ -55,14 +55,14 @@ class Queue(Checker):
             return self._judgement(Verdict.UNKNOWN, "no operation was answered, so none could be wrong", [])
         findings: list[_WithRows] = []
         undecided: list[str] = []
-        for key, rows in _by_key(c):
+        for key, rows in _rows_by_key(c):
             sweep = _Sweep(history, rows)
             verdict, key_findings = sweep.judge(time.monotonic() + self.timeout)
-            findings += [{**of_key(key), **finding} for finding in key_findings]
+            findings += [{**key_details(key), **finding} for finding in key_findings]
             if verdict is Verdict.UNKNOWN:
                 undecided.append(sweep.why)
         if findings:
-            explained = [self._explained(history, finding) for finding in findings[:MAX_FINDINGS]]
+            explained = [self._add_operations(history, finding) for finding in findings[:MAX_FINDINGS]]
             return self._judgement(Verdict.VIOLATED, _headline(findings), explained)
         if undecided:
             return self._judgement(Verdict.UNKNOWN, undecided[0], [])
@@ -70,10 +70,10 @@ class Queue(Checker):
         headline = f"{count(len(c), 'operation')} in the order of one queue{certificate}"
         return self._judgement(Verdict.HELD, headline, [])
 
-    def _explained(self, history: History, finding: _WithRows) -> Finding:
+    def _add_operations(self, history: History, finding: _WithRows) -> Finding:
         """Replaces the rows of a finding by their operations, and tries every order of these."""
         ops = history.at(finding.pop("rows"))
-        finding["operations"] = [shown(op) for op in ops]
+        finding["operations"] = [describe_operation(op) for op in ops]
         if self.certify:
             spec = SPECS.get(NAME)()
             core = steps(spec, ops)
@@ -86,7 +86,7 @@ class Queue(Checker):
     def _certify(self, history: History) -> str:
         spec = SPECS.get(NAME)()
         deadline = time.monotonic() + self.timeout
-        queues = list(_by_key(history.columns))
+        queues = list(_rows_by_key(history.columns))
         certified = 0
         for _, rows in queues:
             queue_steps = steps(spec, history.at(rows))
@@ -103,7 +103,7 @@ class Queue(Checker):
         return Values()
 
 
-def _by_key(c: Columns) -> Iterator[tuple[Any, Ints]]:
+def _rows_by_key(c: Columns) -> Iterator[tuple[Any, Ints]]:
     order = np.argsort(c.key, kind="stable")
     for rows in np.split(order, np.flatnonzero(np.diff(c.key[order])) + 1):
         yield c.keys.values[c.key[rows[0]]], rows
@@ -143,20 +143,20 @@ class _Sweep:
         self.pending_dequeues = np.flatnonzero((dequeue | drain) & (outcome == Outcome.INFO))
         taken_by = np.flatnonzero(dequeue & ok)
         value = c.result[rows[taken_by]]
-        drains = [self._drained(at) for at in np.flatnonzero(drain & ok).tolist()]
+        drains = [self._drained_value_codes(at) for at in np.flatnonzero(drain & ok).tolist()]
         taken_by = np.concatenate([taken_by, *(np.full(len(codes), at) for at, codes in drains)])
         value = np.concatenate([value, *(codes for _, codes in drains)])
         self.empties = taken_by[value == NONE]
         self.taken_by = taken_by[value != NONE]  # the operation that took each value out
         self.value = value[value != NONE]
 
-    def _drained(self, drain: int) -> tuple[int, Ints]:
+    def _drained_value_codes(self, drain: int) -> tuple[int, Ints]:
         (op,) = self.history.at([self.rows[drain]])
         parts = SPECS.get(NAME)().parts(op)
         return drain, np.array([self.c.values.code(part.result) for part in parts], np.int64)
 
     def judge(self, deadline: float) -> tuple[Verdict, list[_WithRows]]:
-        """The verdict, with findings that have their rows; `why` tells why there is none."""
+        """Returns the queue's verdict and findings. If the verdict is unknown, `why` has the reason."""
         written = self.c.value[self.rows[self.enqueues]]
         opaque = np.isin(np.concatenate([written, self.value]), self.c.values.opaque)
         if (written == NONE).any() or opaque.any():
@@ -168,13 +168,13 @@ class _Sweep:
         enqueue_of = np.full(len(self.c.values), -1, np.int64)  # by value: its position in `enqueues`
         enqueue_of[written] = np.arange(len(written))
         source = enqueue_of[self.value]
-        findings = [*self._unexpected(source), *self._duplicated()]
+        findings = [*self._find_unexpected_values(source), *self._find_duplicates()]
         if findings:
             return Verdict.VIOLATED, findings
         return self._check_order(source, deadline)
 
-    def _unexpected(self, source: Ints) -> Iterator[_WithRows]:
-        """Values that nobody enqueued, or only later; `source` has the enqueue of each value that came out, or -1."""
+    def _find_unexpected_values(self, source: Ints) -> Iterator[_WithRows]:
+        """Finds values dequeued without or before their enqueue. `source` has each one's enqueue, or -1."""
         for i in np.flatnonzero(source < 0).tolist():
             failed = self.value[i] in self.failed_values
             why = "its enqueue certainly failed" if failed else "no client enqueued it"
@@ -185,7 +185,7 @@ class _Sweep:
             operations = [self.taken_by[i], self.enqueues[source[i]]]
             yield self._finding("unexpected", operations, "its enqueue began only later", self.value[i])
 
-    def _duplicated(self) -> Iterator[_WithRows]:
+    def _find_duplicates(self) -> Iterator[_WithRows]:
         order = np.argsort(self.value, kind="stable")
         for i in np.flatnonzero(np.diff(self.value[order]) == 0).tolist():
             first, second = order[i], order[i + 1]
@@ -193,7 +193,10 @@ class _Sweep:
             yield self._finding("duplicated", operations, "", self.value[first])
 
     def _check_order(self, source: Ints, deadline: float) -> tuple[Verdict, list[_WithRows]]:
-        """By enqueue: a value is certainly inside from the end of its enqueue to the start of its dequeue."""
+        """Finds values that overtook earlier ones, and "empty" answers while a value was inside.
+
+        A value is certainly inside from the end of its enqueue to the start of its dequeue.
+        """
         enqueues = self.enqueues
         left = np.full(len(enqueues), NEVER // 2, np.int64)
         left[source] = self.start[self.taken_by]
@@ -228,7 +231,7 @@ class _Sweep:
         return (Verdict.VIOLATED if findings else Verdict.HELD), findings
 
     def _wrong_empties(self, entered: Ints, left: Ints, order: Ints) -> Iterator[tuple[int, Ints]]:
-        """Each "empty" during which some value was always inside, with the enqueues of the values inside then.
+        """Yields each "empty" answer during which the queue always held a value, with those enqueues.
 
         The times of all values are joined to blocks in which the queue was never empty.
         """

@@ -61,9 +61,9 @@ class _RegisterAnalysis(Analysis):
         self._add_edges()
 
     def _index_writes(self) -> bool:
-        """False where a value is written twice to a key, or null is written."""
+        """Sorts the writes by key and value. Returns False if a key gets null, or a value twice."""
         t = self.t
-        pairs = t.packed(t.key[self.writes], t.value[self.writes])
+        pairs = t.pack_key_value(t.key[self.writes], t.value[self.writes])
         self.pair_order = np.argsort(pairs, kind="stable")
         self.pairs = pairs[self.pair_order]
         again = np.flatnonzero(self.pairs[1:] == self.pairs[:-1])
@@ -78,7 +78,7 @@ class _RegisterAnalysis(Analysis):
         return not len(unfit)
 
     def _check_own_steps(self) -> None:
-        """A read that follows another step of its transaction on the key must give the value of that step."""
+        """Checks that a read returns the value of its transaction's previous step on the same key."""
         t = self.t
         group = np.lexsort((np.arange(len(t.txn)), t.key, t.txn))  # steps of one transaction on one key
         txn, key, is_write = t.txn[group], t.key[group], t.write[group]
@@ -100,7 +100,7 @@ class _RegisterAnalysis(Analysis):
     def _match_reads(self) -> None:
         """Sets `source`: the step that wrote the value of each read, -1 for initial, unwritten and own values."""
         t = self.t
-        wanted = t.packed(t.key[self.reads], t.value[self.reads])
+        wanted = t.pack_key_value(t.key[self.reads], t.value[self.reads])
         self.source = np.full(len(self.reads), -1, np.int64)
         if len(self.pairs):
             at = np.minimum(np.searchsorted(self.pairs, wanted), len(self.pairs) - 1)
@@ -119,7 +119,7 @@ class _RegisterAnalysis(Analysis):
         return f"T{self.t.index[txn]} on {self.t.keys.values[key]!r}: {why}", [txn], key
 
     def _check_dirty_reads(self) -> None:
-        """Reads of transactions that failed (G1a), and of values that their transaction overwrote (G1b)."""
+        """Finds reads of failed transactions (G1a), and of values that their writer overwrote (G1b)."""
         t = self.t
         written = np.flatnonzero(self.source >= 0)
         writer = t.txn[self.source[written]]
@@ -144,9 +144,9 @@ class _RegisterAnalysis(Analysis):
         self.versions = versions[np.lexsort((t.txn[versions], t.key[versions]))]
         self.own = np.full(len(self.reads), -1, np.int64)
         if len(versions):
-            pairs = t.packed_txn(t.txn[self.versions], t.key[self.versions])
+            pairs = t.pack_txn_key(t.txn[self.versions], t.key[self.versions])
             order = np.argsort(pairs)
-            wanted = t.packed_txn(t.txn[self.reads], t.key[self.reads])
+            wanted = t.pack_txn_key(t.txn[self.reads], t.key[self.reads])
             at = order[np.minimum(np.searchsorted(pairs[order], wanted), len(pairs) - 1)]
             self.own = np.where(pairs[at] == wanted, self.versions[at], -1)
 
@@ -155,7 +155,7 @@ class _RegisterAnalysis(Analysis):
         t = self.t
         is_known = (self.source >= 0) | self.is_initial
         updates = np.flatnonzero((self.own >= 0) & self.committed[t.txn[self.reads]] & is_known)
-        version = t.packed(t.key[self.reads[updates]], t.value[self.reads[updates]])
+        version = t.pack_key_value(t.key[self.reads[updates]], t.value[self.reads[updates]])
         order = np.argsort(version, kind="stable")
         updates, version = updates[order], version[order]
         same = np.flatnonzero(version[1:] == version[:-1])
@@ -169,7 +169,7 @@ class _RegisterAnalysis(Analysis):
         self.note("lost update", same, explain)
 
     def _add_edges(self) -> None:
-        """The edges that are certain: a transaction that reads a version and writes the key makes the next version."""
+        """Adds the certain dependencies: a transaction that reads a version and writes makes the next."""
         t, graph = self.t, self.graph
         reads = np.flatnonzero(self.source >= 0)
         source, reader, key = self.source[reads], t.txn[self.reads[reads]], t.key[self.reads[reads]]
@@ -188,7 +188,7 @@ class _RegisterAnalysis(Analysis):
         graph.add(reader[has_next], t.txn[self.own[by_source[at[has_next]]]], RW, key[has_next])
 
     def searched_orders(self, only_real_time: bool) -> Iterator[Ints]:
-        """The place of each transaction in serial orders that a search finds."""
+        """Searches for serial orders, and yields the place of each transaction in each order found."""
         t = self.t
         rows = np.flatnonzero(self.committed)
         rows = rows[np.argsort(t.start[rows], kind="stable")]

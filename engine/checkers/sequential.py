@@ -7,10 +7,10 @@ from typing import Any, ClassVar
 
 import numpy as np
 
-from engine.checkers import Checker, shown
+from engine.checkers import Checker, describe_operation
 from engine.checkers.shared.cycles import any_cycle
 from engine.checkers.shared.graph import KINDS, RW, WW, Edge
-from engine.checkers.shared.interleaving import interleaving
+from engine.checkers.shared.interleaving import find_interleaving
 from engine.checkers.shared.program_order import ProgramOrder
 from engine.checkers.shared.registers import WORDS, registers
 from engine.checkers.shared.replay import (
@@ -31,7 +31,7 @@ from engine.parameters import param
 from engine.records.causes import Cause, Reason
 from engine.records.samples import Outcome
 from engine.records.verdict import CycleEdge, Finding, Judgement, Verdict
-from engine.runtime.garbage import paused
+from engine.runtime.garbage import pause_collector
 
 NAME = "sequential"
 KIND = "not sequentially consistent"
@@ -62,7 +62,7 @@ class Sequential(Checker):
         refuse_others(history.columns, self.spec, spec.names)
         if not (history.columns.outcome == Outcome.OK).any():
             return _judgement(Verdict.UNKNOWN, "no operation was answered, so none could be wrong", [])
-        with paused():
+        with pause_collector():
             return _Check(self, spec, history).judge()
 
 
@@ -93,18 +93,18 @@ class _Check:
             return self._search()
         if not zones(c, self.words).violated and _is_sequential_per_process(c):
             order = self._any_order() if self.checker.certify else None
-            return self._held(order, ", including the real-time order")
+            return self._passed_judgement(order, ", including the real-time order")
         if len(self.order.unwritten):
-            return self._violated("no client wrote what it read", self.order.unwritten[:1].tolist())
+            return self._failed_judgement("no client wrote what it read", self.order.unwritten[:1].tolist())
         if cycle := any_cycle(self.order.graph, c.invoked):
             return self._explain_cycle(cycle)
         if (hint := self.order.explaining_hint()) is not None:
-            return self._held(self._order_by(hint) if self.checker.certify else None)
+            return self._passed_judgement(self._order_by(hint) if self.checker.certify else None)
         return self._search()
 
     # Held
 
-    def _held(self, order: list[int] | None, besides: str = "") -> Judgement:
+    def _passed_judgement(self, order: list[int] | None, besides: str = "") -> Judgement:
         headline = f"one order explains all answers of {count(len(self.history), 'operation')}{besides}"
         if order is not None:
             _replay(self.spec, self.steps, order)
@@ -115,14 +115,14 @@ class _Check:
         return _judgement(Verdict.HELD, headline, [])
 
     def _any_order(self) -> list[int] | None:
-        """An order for a history that is known to have one; None if it is not found in time."""
+        """Returns an order for a history that is known to have one, or None if time runs out."""
         hint = self.order.explaining_hint()
         if hint is not None:
             return self._order_by(hint)
-        return interleaving(self.spec, self.steps, self.deadline, unique=True).order
+        return find_interleaving(self.spec, self.steps, self.deadline, unique=True).order
 
     def _order_by(self, hint: Ints) -> list[int] | None:
-        """Positions in the steps, in an order that the graph allows."""
+        """Returns the steps' positions in an order that the graph allows, lower hints first."""
         rows = self.order.graph.order(hint)
         if rows is None:
             return None
@@ -131,17 +131,19 @@ class _Check:
         return [position[id(ops[row])] for row in rows[self.order.exists[rows]].tolist()]
 
     def _search(self) -> Judgement:
-        result = interleaving(self.spec, self.steps, self.deadline, self.is_unique)
+        result = find_interleaving(self.spec, self.steps, self.deadline, self.is_unique)
         if result.possible is None:
             headline = f"undecided after {self.checker.timeout:g} s; a longer timeout may decide it"
             return _judgement(Verdict.UNKNOWN, Reason(headline, Cause.UNDECIDED), [])
         if result.possible:
-            return self._held(result.order)
-        core = _minimized(self.spec, self.steps, min(self.deadline, time.monotonic() + MAX_SHRINKING))
+            return self._passed_judgement(result.order)
+        core = _shrink_counterexample(
+            self.spec, self.steps, min(self.deadline, time.monotonic() + MAX_SHRINKING)
+        )
         sure = sum(not step.optional for step in core)
         answers = "this answer" if sure == 1 else f"these {sure} answers"
         why = f"no order in which each process has its operations one after the other explains {answers}"
-        operations = [shown(step.op, maybe=step.optional) for step in core]
+        operations = [describe_operation(step.op, maybe=step.optional) for step in core]
         return self._report({"kind": KIND, "why": why, "operations": operations}, core)
 
     # Violated
@@ -149,30 +151,31 @@ class _Check:
     def _explain_cycle(self, cycle: list[Edge]) -> Judgement:
         witnesses = [_witnesses(self.order, edge) for edge in cycle]
         edges = [
-            _describe(self.history.columns, edge, rows) for edge, rows in zip(cycle, witnesses, strict=True)
+            _describe_edge(self.history.columns, edge, rows)
+            for edge, rows in zip(cycle, witnesses, strict=True)
         ]
         rows = [*(edge.source for edge in cycle), *(row for pair in witnesses for row in pair)]
-        return self._violated("; ".join(edge["why"] for edge in edges), rows, edges)
+        return self._failed_judgement("; ".join(edge["why"] for edge in edges), rows, edges)
 
-    def _violated(self, why: str, rows: list[int], cycle: list[CycleEdge] | None = None) -> Judgement:
+    def _failed_judgement(self, why: str, rows: list[int], cycle: list[CycleEdge] | None = None) -> Judgement:
         ops = sorted(self.history.at(dict.fromkeys(rows)), key=lambda op: (op.process, op.index))
         finding: Finding = {"kind": KIND, "why": why}
         if cycle:
             finding["cycle"] = cycle
-        finding["operations"] = [shown(op) for op in ops]
+        finding["operations"] = [describe_operation(op) for op in ops]
         needed = sorted({*rows, *self.order.sources(rows)}) if self.checker.certify else []
         core = [replace(step, optional=False) for step in steps(self.spec, self.history.at(needed))]
         return self._report(finding, core)
 
     def _report(self, finding: Finding, core: list[Step]) -> Judgement:
         if self.checker.certify:
-            finding["certified"] = _confirm(self.spec, core)
+            finding["certified"] = _confirm_by_brute_force(self.spec, core)
         headline = "no order of the operations of all processes explains the answers"
         return _judgement(Verdict.VIOLATED, headline, [finding])
 
 
-def _confirm(spec: Spec, core: list[Step]) -> str:
-    """Tries every order of a core, if it is small enough."""
+def _confirm_by_brute_force(spec: Spec, core: list[Step]) -> str:
+    """Tries every order of a small counterexample, and returns the outcome in words."""
     if len(core) > MAX_BRUTE_FORCE:
         return f"not confirmed by brute force: its limit is {MAX_BRUTE_FORCE} operations, and this needs {len(core)}"
     if brute_force_interleaving(spec, core):
@@ -181,7 +184,7 @@ def _confirm(spec: Spec, core: list[Step]) -> str:
 
 
 def _is_sequential_per_process(c: Columns) -> bool:
-    """Did each process end an operation before the next one? Then every linearization keeps their order."""
+    """Returns whether no process has overlapping operations, so any linearization keeps their order."""
     order = np.argsort(c.process, kind="stable")
     same_process = c.process[order][1:] == c.process[order][:-1]
     end = np.where(c.outcome == Outcome.INFO, NEVER, c.completed)[order]
@@ -189,14 +192,14 @@ def _is_sequential_per_process(c: Columns) -> bool:
 
 
 def _witnesses(order: ProgramOrder, edge: Edge) -> tuple[int, ...]:
-    """The rows of one process that show the order of two writes, if the edge comes from such an order."""
+    """Returns the rows of one process that prove the order of two writes behind an edge, if any."""
     first = order.source_of(edge.source) if edge.kind == RW else edge.source
     if edge.kind not in (WW, RW) or first < 0:
         return ()
     return order.witnesses(first, edge.target) or ()
 
 
-def _describe(c: Columns, edge: Edge, witnesses: Sequence[int]) -> CycleEdge:
+def _describe_edge(c: Columns, edge: Edge, witnesses: Sequence[int]) -> CycleEdge:
     source, target, kind = int(c.index[edge.source]), int(c.index[edge.target]), KINDS[edge.kind]
     why = {
         "ww": f"T{source} writes before T{target} does",
@@ -212,8 +215,8 @@ def _describe(c: Columns, edge: Edge, witnesses: Sequence[int]) -> CycleEdge:
     return described if key is None else {**described, "key": key}
 
 
-def _minimized(spec: Spec, all_steps: Sequence[Step], deadline: float) -> list[Step]:
-    """A small part of steps that have no order.
+def _shrink_counterexample(spec: Spec, all_steps: Sequence[Step], deadline: float) -> list[Step]:
+    """Returns a small part of the steps that still has no valid order.
 
     Removes reads, then makes changes optional: first many at once, then fewer, while there still is no order.
     """
@@ -226,7 +229,10 @@ def _minimized(spec: Spec, all_steps: Sequence[Step], deadline: float) -> list[S
             while at < len(left) and time.monotonic() < deadline:
                 fewer = sure.difference(left[at : at + size])
                 attempt_deadline = min(deadline, time.monotonic() + ATTEMPT)
-                if interleaving(spec, _with_sure(spec, all_steps, fewer), attempt_deadline).possible is False:
+                if (
+                    find_interleaving(spec, _with_sure(spec, all_steps, fewer), attempt_deadline).possible
+                    is False
+                ):
                     sure = fewer
                     del left[at : at + size]
                 else:
@@ -237,7 +243,7 @@ def _minimized(spec: Spec, all_steps: Sequence[Step], deadline: float) -> list[S
 
 
 def _with_sure(spec: Spec, all_steps: Sequence[Step], sure: set[int]) -> list[Step]:
-    """The `sure` steps, and as optional ones the other changes that could explain an answer."""
+    """Returns the `sure` steps, plus as optional steps the other changes that could explain an answer."""
     kept = [
         step if i in sure else replace(step, optional=True)
         for i, step in enumerate(all_steps)
@@ -252,7 +258,7 @@ def _with_sure(spec: Spec, all_steps: Sequence[Step], sure: set[int]) -> list[St
 
 
 def _replay(spec: Spec, all_steps: Sequence[Step], order: Sequence[int]) -> None:
-    """Raises AssertionError where the order is wrong. Each object is replayed by itself."""
+    """Replays the order, each object by itself, and raises AssertionError if it is wrong."""
     if error := process_order_error(all_steps, order):
         raise AssertionError(f"the order that was found is none: {error}")
     by_key: dict[Any, list[int]] = {}

@@ -3,7 +3,7 @@ from typing import ClassVar
 
 import numpy as np
 
-from engine.checkers import Checker, of_key, shown
+from engine.checkers import Checker, describe_operation, key_details
 from engine.checkers.shared.anomalies import summary
 from engine.checkers.shared.live_counts import SessionOrder
 from engine.checkers.shared.registers import WORDS
@@ -105,7 +105,7 @@ class _Sessions:
         self.version = version[version >= 0]
 
     def violations(self) -> dict[str, list[Violation]]:
-        """By the guarantee that is violated. A session is one process on one key."""
+        """Returns the violations of each session guarantee. A session is one process on one key."""
         c, writes = self.c, self.writes
         acknowledged = np.flatnonzero(c.outcome[writes] == Outcome.OK)
         row = np.concatenate([self.reads, writes[acknowledged]])
@@ -113,7 +113,7 @@ class _Sessions:
         is_read = np.arange(len(row)) < len(self.reads)
         order = np.lexsort((row, c.key[row], c.process[row]))
         row, version, is_read = row[order], version[order], is_read[order]
-        session = _runs(c.process[row], c.key[row])
+        session = _number_equal_runs(c.process[row], c.key[row])
         began, ended = self.began[version], self.ended[version]
         newest_written = self._highest_before(session, np.where(is_read, 0, began))
         newest_read = self._highest_before(session, np.where(is_read, began, 0))
@@ -132,14 +132,14 @@ class _Sessions:
         order = np.lexsort((np.arange(len(row)), writer, session))
         row, version, is_read = row[order], version[order], is_read[order]
         began, ended = began[order], ended[order]
-        same_writer = _runs(session[order], writer[order])
+        same_writer = _number_equal_runs(session[order], writer[order])
         newest_of_writer = self._highest_before(same_writer, np.where(is_read, began, 0))
         wrong = is_read & (ended < newest_of_writer) & (version < len(writes))
         violations["monotonic writes"] = self._violations(row, version, wrong, newest_of_writer)
         return violations
 
     def _highest_before(self, group: Ints, value: Ints) -> Ints:
-        """For each row the highest value of the rows before it in its group, or 0; groups are consecutive."""
+        """Returns, for each row, the highest value of the earlier rows in its consecutive group, or 0."""
         highest = np.maximum.accumulate(group * self.span + value) - group * self.span
         before = np.zeros(len(value), np.int64)
         same_group = group[1:] == group[:-1]
@@ -147,7 +147,7 @@ class _Sessions:
         return before
 
     def _violations(self, row: Ints, version: Ints, wrong: Bools, newer_began: Ints) -> list[Violation]:
-        """The first MAX_FINDINGS; the newer version is identified by its key and the time at which it began."""
+        """Returns the first MAX_FINDINGS violations, finding each newer version by its key and start."""
         violations = []
         for i in np.flatnonzero(wrong)[:MAX_FINDINGS].tolist():
             same_key = self.c.key[self.writes] == self.c.key[row[i]]
@@ -164,19 +164,24 @@ class _Sessions:
             ops = self.history.at(sorted(rows))
             name = self.c.keys.values[self.c.key[row]]
             findings.append(
-                {"kind": kind, **of_key(name), "why": WHYS[kind], "operations": [shown(op) for op in ops]}
+                {
+                    "kind": kind,
+                    **key_details(name),
+                    "why": WHYS[kind],
+                    "operations": [describe_operation(op) for op in ops],
+                }
             )
         return findings
 
     def _earlier_read(self, row: int, version: int) -> list[int]:
-        """The first read of a version by the same client before `row`, if there is one."""
+        """Returns the same client's first read of a version before `row`, as a list of at most one."""
         same_process = self.c.process[self.reads] == self.c.process[row]
         reads = self.reads[same_process & (self.version == version) & (self.reads < row)]
         return [int(read) for read in reads[:1]]
 
 
-def _runs(*columns: Ints) -> Ints:
-    """The number of each run of rows that are equal in all columns."""
+def _number_equal_runs(*columns: Ints) -> Ints:
+    """Numbers the stretches of consecutive rows that are equal in all columns."""
     changed = np.zeros(len(columns[0]), bool)
     for column in columns:
         changed[1:] |= column[1:] != column[:-1]

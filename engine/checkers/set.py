@@ -2,7 +2,7 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
-from engine.checkers import Checker, of_key, shown
+from engine.checkers import Checker, describe_operation, key_details
 from engine.checkers.shared.live_counts import StaleElements
 from engine.formats.text import count
 from engine.history import History
@@ -35,15 +35,17 @@ class Set(Checker):
         acknowledged = sum(len(result.acknowledged) for result in sets)
         lost = sum(len(result.lost) for result in sets)
         if findings:
-            headline = _violated(findings, lost, acknowledged)
+            headline = _failure_headline(findings, lost, acknowledged)
             shown_findings = findings[:MAX_FINDINGS]
             return Judgement(NAME, Verdict.VIOLATED, headline, EXPECTED, f"{lost:,} lost", shown_findings)
         if not acknowledged:
-            return _unknown("no element was acknowledged, so none could be lost")
+            return _inconclusive_judgement("no element was acknowledged, so none could be lost")
         if not all(result.final for result in sets):
-            return _unknown("the set could not be read at the end")
+            return _inconclusive_judgement("the set could not be read at the end")
         if unread := sum(len(result.unread) for result in sets):
-            return _unknown(f"{count(unread, 'element')} acknowledged after the last read began")
+            return _inconclusive_judgement(
+                f"{count(unread, 'element')} acknowledged after the last read began"
+            )
         headline = f"none of {count(acknowledged, 'acknowledged write')} is lost"
         if unanswered := sum(len(result.unknown) for result in sets):
             present = sum(len(result.unknown & result.values) for result in sets)
@@ -55,7 +57,7 @@ class Set(Checker):
 
 
 def _findings(key: Any, result: Elements) -> list[Finding]:
-    where = of_key(key)
+    where = key_details(key)
     findings: list[Finding] = [
         {
             "kind": "lost",
@@ -84,13 +86,13 @@ def _findings(key: Any, result: Elements) -> list[Finding]:
             finding["stale_for"] = round((miss.read.invoked - (miss.before.completed or 0)) / NS, 6)
         told[miss.kind] += 1
         if told[miss.kind] <= MAX_WITH_OPERATIONS:
-            finding["operations"] = [shown(miss.before), shown(miss.read)]
+            finding["operations"] = [describe_operation(miss.before), describe_operation(miss.read)]
         findings.append(finding)
     findings += [{"kind": "duplicated", **where, "element": e, "index": index} for e in result.duplicated]
     return findings
 
 
-def _violated(findings: list[Finding], lost: int, acknowledged: int) -> str:
+def _failure_headline(findings: list[Finding], lost: int, acknowledged: int) -> str:
     kinds = Counter(finding["kind"] for finding in findings)
     parts = []
     if lost:
@@ -101,5 +103,5 @@ def _violated(findings: list[Finding], lost: int, acknowledged: int) -> str:
     return ", ".join(parts)
 
 
-def _unknown(headline: str) -> Judgement:
+def _inconclusive_judgement(headline: str) -> Judgement:
     return Judgement(NAME, Verdict.UNKNOWN, headline, EXPECTED, "unknown")

@@ -5,7 +5,7 @@ from typing import ClassVar
 
 import numpy as np
 
-from engine.checkers import Checker, of_key, shown
+from engine.checkers import Checker, describe_operation, key_details
 from engine.checkers.shared.registers import WORDS
 from engine.formats import text
 from engine.history import History
@@ -41,7 +41,7 @@ class Staleness(Checker):
             why = (
                 "nothing was read" if ages else "a value is written twice, so the write of a read is unknown"
             )
-            return Judgement(NAME, Verdict.UNKNOWN, why, self._expected(), "unknown")
+            return Judgement(NAME, Verdict.UNKNOWN, why, self._describe_expectation(), "unknown")
         wrong = np.zeros(len(ages.rows), bool)
         if self.within is not None:
             wrong |= ages.age > self.within * NS
@@ -52,14 +52,16 @@ class Staleness(Checker):
         oldest_first = np.flatnonzero(wrong)
         oldest_first = oldest_first[np.argsort(-ages.age[oldest_first], kind="stable")]
         findings = [_finding(history, ages, int(i)) for i in oldest_first[:MAX_FINDINGS]]
-        return Judgement(NAME, verdict, headline, self._expected(), _measured(ages), findings)
+        return Judgement(
+            NAME, verdict, headline, self._describe_expectation(), _describe_measurement(ages), findings
+        )
 
     def stale_reads(self, history: History) -> list[int]:
-        """The rows of all stale reads, also of those within the limits."""
+        """Returns the rows of all stale reads, including those within the limits."""
         ages = ages_of(history, self.spec)
         return ages.rows[ages.age > 0].tolist() if ages else []
 
-    def _expected(self) -> str:
+    def _describe_expectation(self) -> str:
         bounds = [] if self.within is None else [f"at most {text.seconds(self.within)} old"]
         bounds += [] if self.versions is None else [f"at most {text.count(self.versions, 'version')} behind"]
         return f"every read is {' and '.join(bounds) or 'of any age: it is measured only'}"
@@ -76,7 +78,7 @@ class Ages:
 
 
 def ages_of(history: History, spec: str) -> Ages | None:
-    """None where the order of the values is unknown: one is written twice, and there are no versions.
+    """Returns how stale each read was, or None if a value is written twice and there are no versions.
 
     A value is certainly newer than another one if its version is higher, or without versions if its write began
     after the write of the other had ended.
@@ -87,7 +89,7 @@ def ages_of(history: History, spec: str) -> Ages | None:
     reads = np.flatnonzero(c.named(words.read) & (c.outcome == Outcome.OK))
     writes = np.flatnonzero((write | cas) & (c.outcome == Outcome.OK))
     if c.version is not None and (c.version[np.concatenate([reads, writes])] >= 0).all():
-        return _ages(c, reads, writes, c.version[reads], c.version[writes])
+        return _ages_by_rank(c, reads, writes, c.version[reads], c.version[writes])
     may_have_happened = c.outcome != Outcome.FAIL
     possible = np.flatnonzero((write | cas) & may_have_happened)
     new, _ = written_values(c, write & may_have_happened, cas & may_have_happened)
@@ -98,7 +100,9 @@ def ages_of(history: History, spec: str) -> Ages | None:
 
 
 def _ages_by_time(c: Columns, reads: Ints, writes: Ints, possible: Ints, pairs: Ints) -> Ages:
-    """`possible` are all writes that may have taken effect, `pairs` their keys and values."""
+    """Computes the reads' ages from times. `possible` are the writes that may have happened, `pairs` their keys and
+    values.
+    """
     is_initial = c.result[reads] == NONE
     is_known = np.zeros(len(reads), bool)
     write_end = np.full(len(reads), -1, np.int64)  # of the write whose value each read gave
@@ -111,11 +115,11 @@ def _ages_by_time(c: Columns, reads: Ints, writes: Ints, possible: Ints, pairs: 
         write_end = np.where(is_known & (c.outcome[writer] == Outcome.OK), c.completed[writer], NEVER)
     write_end[is_initial] = -1  # older than any write
     chosen = is_known | is_initial
-    return _ages(c, reads[chosen], writes, write_end[chosen], c.invoked[writes])
+    return _ages_by_rank(c, reads[chosen], writes, write_end[chosen], c.invoked[writes])
 
 
-def _ages(c: Columns, reads: Ints, writes: Ints, read_rank: Ints, write_rank: Ints) -> Ages:
-    """A write is newer than the value of a read on the same key if its rank is higher."""
+def _ages_by_rank(c: Columns, reads: Ints, writes: Ints, read_rank: Ints, write_rank: Ints) -> Ages:
+    """Computes the reads' ages. A write is newer than a value read on its key if its rank is higher."""
     ages = Ages(
         rows=reads,
         age=np.zeros(len(reads), np.int64),
@@ -159,22 +163,22 @@ def _finding(history: History, ages: Ages, i: int) -> Finding:
     acknowledged = f"{text.count(behind, 'newer value')} had been acknowledged"
     finding: Finding = {
         "kind": "stale read",
-        **of_key(read.key),
+        **key_details(read.key),
         "stale_for": age,
         "behind": behind,
         "why": f"{acknowledged}, the first of them {text.seconds(age)} before it began",
-        "operations": [shown(write), shown(read)],
+        "operations": [describe_operation(write), describe_operation(read)],
     }
     if read.node:
         finding["node"] = read.node
     return finding
 
 
-def _measured(ages: Ages) -> str:
-    return f"{_worst(ages)} at most" if ages.age.any() else "none was stale"
+def _describe_measurement(ages: Ages) -> str:
+    return f"{_describe_worst_age(ages)} at most" if ages.age.any() else "none was stale"
 
 
-def _worst(ages: Ages, joint: str = ", ") -> str:
+def _describe_worst_age(ages: Ages, joint: str = ", ") -> str:
     return f"{text.seconds(int(ages.age.max()) / NS)}{joint}{text.count(int(ages.behind.max()), 'version')}"
 
 
@@ -182,14 +186,14 @@ def _headline(c: Columns, ages: Ages, wrong: int) -> str:
     stale = int((ages.age > 0).sum())
     headline = f"{stale:,} of {text.count(len(ages.rows), 'read')} {'was' if stale == 1 else 'were'} stale"
     if stale:
-        headline += f", by {_worst(ages, ' and ')} at most"
+        headline += f", by {_describe_worst_age(ages, ' and ')} at most"
     if wrong:
         headline += f"; {wrong:,} more than is allowed"
-    return headline + _by_node(c, ages)
+    return headline + _describe_worst_nodes(c, ages)
 
 
-def _by_node(c: Columns, ages: Ages) -> str:
-    """The highest age on each node, for the five worst nodes."""
+def _describe_worst_nodes(c: Columns, ages: Ages) -> str:
+    """Returns, as text in parentheses, the highest age of a read on each of the five worst nodes."""
     if c.node is None or not ages.age.any():
         return ""
     node = c.node[ages.rows]

@@ -10,7 +10,7 @@ from typing import ClassVar
 
 import numpy as np
 
-from engine.checkers import Checker, of_key, shown
+from engine.checkers import Checker, describe_operation, key_details
 from engine.checkers.shared.anomalies import summary
 from engine.checkers.shared.registers import WORDS, Words
 from engine.checkers.shared.replay import replay_error, steps
@@ -116,7 +116,7 @@ class VersionOrder:
         self._check_cas()
 
     def _exclude_opaque(self, changes: Bools, reads: Bools) -> None:
-        """Equal lists or objects have different codes, so their keys cannot be judged."""
+        """Marks keys with list or object values as unsure, because equal ones have different codes."""
         c = self.c
         if not c.values.opaque:
             return
@@ -125,14 +125,14 @@ class VersionOrder:
         self.unsure[c.key[changes & (opaque[self.new] | ((self.old >= 0) & opaque[self.old]))]] = True
         self.unsure[c.key[reads & opaque[c.result]]] = True
 
-    def _violate(self, kind: str, why: str, rows: list[int]) -> None:
+    def _note_violation(self, kind: str, why: str, rows: list[int]) -> None:
         self.violations.setdefault(kind, []).append((why, rows))
 
     def _version_name(self, row: int) -> str:
         return f"version {int(self.version[row])}"
 
     def _check_values(self) -> None:
-        """Each version must have one write, and all reads of it the same value."""
+        """Checks that each version has one write, and that all its reads return the same value."""
         c = self.c
         rows = self.rows[np.lexsort((self.is_read[self.rows], self.version[self.rows], c.key[self.rows]))]
         is_read = self.is_read[rows]
@@ -144,10 +144,10 @@ class VersionOrder:
         self.wrong[c.key[rows[written_twice | differs]]] = True
         for i in np.flatnonzero(written_twice)[:MAX_FINDINGS].tolist():
             why = f"two writes both got {self._version_name(int(rows[i]))}"
-            self._violate("one version twice", why, [int(rows[i - 1]), int(rows[i])])
+            self._note_violation("one version twice", why, [int(rows[i - 1]), int(rows[i])])
         for i in np.flatnonzero(differs)[:MAX_FINDINGS].tolist():
             why = f"{self._version_name(int(rows[i]))} has two values"
-            self._violate("one version, two values", why, [int(rows[i - 1]), int(rows[i])])
+            self._note_violation("one version, two values", why, [int(rows[i - 1]), int(rows[i])])
         self.heads = rows[~same]  # by version: its write, or a read if no answered operation wrote it
         self.head_value = value[~same]
 
@@ -175,7 +175,7 @@ class VersionOrder:
                 self.unsure[key] = True  # its only possible write has made another version already
             else:
                 self.wrong[key] = True
-                self._violate(
+                self._note_violation(
                     "unwritten", f"no client wrote what was read as {self._version_name(row)}", [row]
                 )
         self.keys_with_unread_writes = {key for (key, _), rows in pending_writes.items() if rows}
@@ -191,8 +191,8 @@ class VersionOrder:
         self.rows = rows
         self.place = np.cumsum(is_next)
 
-    def held(self) -> Bools:
-        """By code of the key: is the order of the versions a linearization?"""
+    def linearizable_keys(self) -> Bools:
+        """Returns, for each key's code, whether the order of its versions is a linearization."""
         return ~self.unsure & ~self.wrong
 
     def findings(self) -> list[Finding]:
@@ -203,9 +203,12 @@ class VersionOrder:
                     continue
                 ops = self.history.at(rows)
                 operations = [
-                    shown(op, version=int(self.version[row])) for op, row in zip(ops, rows, strict=True)
+                    describe_operation(op, version=int(self.version[row]))
+                    for op, row in zip(ops, rows, strict=True)
                 ]
-                findings.append({"kind": kind, **of_key(ops[0].key), "why": why, "operations": operations})
+                findings.append(
+                    {"kind": kind, **key_details(ops[0].key), "why": why, "operations": operations}
+                )
         return findings
 
     def _check_times(self) -> None:
@@ -232,13 +235,13 @@ class VersionOrder:
                 f"{self._version_name(later)} was {self._verb(later)} after {self._version_name(earlier)} "
                 f"had been {self._verb(earlier)}"
             )
-            self._violate("backwards", why, [earlier, later])
+            self._note_violation("backwards", why, [earlier, later])
 
     def _verb(self, row: int) -> str:
         return "read" if self.is_read[row] else "written"
 
     def _check_cas(self) -> None:
-        """A cas must find its old value in the version before its own."""
+        """Checks that each cas found its old value in the version before its own."""
         c = self.c
         heads = self.heads
         for i in np.flatnonzero(self.old[heads] >= 0).tolist():
@@ -253,10 +256,12 @@ class VersionOrder:
                 continue
             self.wrong[key] = True
             why = f"the cas that made {self._version_name(row)} asks for what was not there before it"
-            self._violate("cas of another value", why, [*([] if is_lowest else [int(heads[i - 1])]), row])
+            self._note_violation(
+                "cas of another value", why, [*([] if is_lowest else [int(heads[i - 1])]), row]
+            )
 
     def orders(self) -> list[tuple[Ints, Ints]]:
-        """For each key all its rows, and in their order those that took effect."""
+        """Returns, for each key, all its rows, and those that took effect in their order."""
         keys = self.c.key[self.rows]
         parts = np.split(self.rows, np.flatnonzero(np.diff(keys)) + 1) if len(keys) else []
         return [(np.flatnonzero(self.c.key == self.c.key[part[0]]), part) for part in parts]

@@ -21,7 +21,7 @@ from engine.records.calls import COUNTER, Answer, Call, DataSpec, Place
 from engine.registry import Registry
 from engine.target import Target
 from engine.target.connection import sealed
-from engine.target.http import REQUESTS, sealed_request
+from engine.target.http import REQUESTS, seal_request
 from engine.wire import NotSent, WireError
 from engine.wire.closing import Closing
 
@@ -66,7 +66,7 @@ class Unsupported(Failed):
 
 
 def outcome(error: WireError) -> Failed | Unknown:
-    """What a broken exchange means for an operation that changes something."""
+    """Returns Failed if a broken request was never sent, and otherwise Unknown: it may have happened."""
     return Failed(str(error)) if isinstance(error, NotSent) else Unknown(str(error))
 
 
@@ -82,7 +82,7 @@ def changing_nothing() -> Iterator[None]:
 
 
 def first_line(error: BaseException) -> str:
-    """The first line of the error's text, or else its type."""
+    """Returns the first line of the error's text, or else the name of its type."""
     return (str(error).strip().splitlines() or [type(error).__name__])[0]
 
 
@@ -94,7 +94,7 @@ class Session(Closing):
 
     @abstractmethod
     async def call(self, call: Call) -> Answer:
-        """The answer. Raises Failed or Unknown.
+        """Performs one operation and returns its answer. Raises Failed or Unknown.
 
         If it is canceled before it can have changed anything, it raises Failed instead of CancelledError.
         """
@@ -117,49 +117,49 @@ class Dataset(ABC):
         self.target = target
 
     def place(self, number: int) -> Place:
-        """The nodes that the client `number` turns to."""
+        """Returns the choice of nodes to which the client `number` sends its operations."""
         return Place(len(self.target.nodes), number, self.use.placement)
 
     def pinned_to(self, node: str) -> Place:
-        """The place of a session that asks only this node."""
+        """Returns the place of a session that asks only this node."""
         names = [each.name for each in self.target.nodes]
         return Place(len(names), names.index(node), "pinned")
 
     def from_replicas(self, last: bool) -> bool:
-        """Whether a session reads from replicas; see `session` for the `last` one."""
+        """Returns whether a session reads from replicas. The `last` session never does."""
         return self.use.read_from == "replicas" and not last
 
     @abstractmethod
     def session(self, number: int, *, last: bool = False) -> Session:
-        """Of the client `number`. The `last` one reads the final state, always from the leader.
+        """Returns a session for the client `number`. The `last` one reads the final state from the leader.
 
         Where it can't tell the leader from a deposed one, it raises Failed.
         """
 
     def leader_options(self) -> dict[str, str]:
-        """Options of the connection with which the probe finds the leader of this data, as in {"queue": "a"}.
+        """Returns the connection options with which the probe finds this data's leader, as in {"queue": "a"}.
 
         It is called after `prepare`, and the kind must list these options. Empty if one leader has all data.
         """
         return {}
 
     async def serving(self) -> list[str]:
-        """The nodes that would answer this workload's operations now; empty if unknown. Raises Failed or Unknown."""
+        """Returns the nodes that would answer this workload now, or [] if unknown. Raises Failed or Unknown."""
         return []
 
     async def holders(self) -> list[str]:
-        """The nodes that should have a copy of the data, including the leader. Raises Failed or Unknown."""
+        """Returns the nodes that should have a copy of the data, with the leader. Raises Failed or Unknown."""
         return [node.name for node in self.target.nodes]
 
     async def other_shards(self) -> dict[str, "Dataset"]:
-        """A set on each shard, by what that shard has, as in `partition 1`. One with all the workload's data gets none.
+        """Returns a set on each shard, by a name such as `partition 1`. A shard with all the workload's data gets none.
 
         It is called after `prepare`, and `remove` deletes these sets too. Raises Failed or Unknown.
         """
         return {}
 
     async def replica(self, node: str) -> Session:
-        """A session that answers the workload's final calls from this node's own copy, and changes no data.
+        """Returns a session that answers the final calls from this node's own copy, and changes no data.
 
         It is opened after all writes have ended. Raises Behind until the node reports that it has caught up,
         Unsupported, or else Failed or Unknown. `drain` lists the queue without emptying it, and `txn` only reads.
@@ -168,19 +168,19 @@ class Dataset(ABC):
 
     @abstractmethod
     async def prepare(self) -> None:
-        """To be called before the first session; may be repeated. Raises Failed or Unknown."""
+        """Sets up the data before the first session. It may be repeated. Raises Failed or Unknown."""
 
     @abstractmethod
     async def remove(self) -> None:
         """Deletes all of it from the system. Raises Failed or Unknown."""
 
     async def _remove_abandoned(self, operations: int) -> None:
-        """As `remove`, without `prepare`: another process wrote the data, in at most so many `operations`."""
+        """Deletes, without `prepare`, the data that another process wrote in at most so many `operations`."""
         await self.remove()
 
     def _can_update(self) -> bool:
         """Returns whether its sessions also write and read single keys beside a set. Queues have no keys."""
-        return self.target.kind in REGISTRY.built_in() and kinds.of(self.target.kind).workload == "set"
+        return self.target.kind in REGISTRY.built_in() and kinds.facts_of(self.target.kind).workload == "set"
 
     def _reads_each_key(self) -> bool:
         """Returns whether a read of a set takes a request for each element.
@@ -206,14 +206,14 @@ class Client(ABC):
 
     @abstractmethod
     def open(self, target: Target, use: DataSpec) -> Dataset:
-        """`use.what` must be one of `keeps`, and `why_not_supported` must be empty."""
+        """Returns a workload's dataset. `use.what` must be in `keeps`, and `why_not_supported` be empty."""
 
     def for_service(self, target: Target) -> "Client":
-        """This client with the options that it takes from the service's connection. Raises Refused."""
+        """Returns this client with the options that it takes from the service's connection. Raises Refused."""
         return self
 
     def why_not_supported(self, use: DataSpec) -> str:
-        """Why the client cannot do what `use` asks; "" if it can."""
+        """Returns why the client can't do what `use` asks, or "" if it can."""
         if use.what == "lock" and COUNTER in use.keys and not self._has_leases:
             return "This lock lasts as long as its session, so it has no lease to outlast. Remove stall."
         if use.read_from != "replicas":
@@ -240,7 +240,7 @@ def sealed_options(options: Json) -> Json:
                 key: text for key, text in sealed(value).items() if text != str(value[key])
             }
         elif name in REQUESTS and isinstance(value, str):
-            found[name] = sealed_request(value)
+            found[name] = seal_request(value)
     if options | found == options:
         return options
     plug_ins = (client for kind, client in REGISTRY if kind not in REGISTRY.built_in())

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
 from engine.clients import EVERYTHING, Client, Dataset, Failed, Session
-from engine.host.simulated import wrong
+from engine.host.simulated import active_faults
 from engine.records.calls import (
     BUSY,
     FENCED,
@@ -41,7 +41,7 @@ class _Dataset(Dataset):
         return _Session(self, None if last or self.use.placement == "failover" else self.place(number))
 
     async def holders(self) -> list[str]:
-        """Simulated nodes share their objects, so there are no copies to compare."""
+        """Returns no nodes: simulated nodes share their objects, so there are no copies to compare."""
         return []
 
     async def prepare(self) -> None:
@@ -60,11 +60,11 @@ class _Session(Session):
     async def call(self, call: Call) -> Answer:
         nodes = self.dataset.target.nodes
         candidates = [nodes[self.place.next()]] if self.place else nodes
-        node = next((node for node in candidates if not wrong(node).get("down")), None)
+        node = next((node for node in candidates if not active_faults(node).get("down")), None)
         if node is None:
             raise Failed("connection refused")
         self.asked = node.name
-        while wrong(node).get("paused"):
+        while active_faults(node).get("paused"):
             await asyncio.sleep(POLL_INTERVAL)
         return Answer(OBJECTS[self.dataset.use.what](self.dataset.objects, call))
 
@@ -75,7 +75,7 @@ class _Session(Session):
 Objects = dict[Any, Any]
 
 
-def _register(objects: Objects, call: Call) -> Any:
+def _perform_on_register(objects: Objects, call: Call) -> Any:
     value = objects.get(call.key)
     if call.f in ("read", "get"):
         return value
@@ -90,9 +90,9 @@ def _register(objects: Objects, call: Call) -> Any:
     return call.value
 
 
-def _set(objects: Objects, call: Call) -> Any:
+def _perform_on_set(objects: Objects, call: Call) -> Any:
     if call.key is not None:
-        return _register(objects, call)
+        return _perform_on_register(objects, call)
     elements = objects.setdefault(None, set())
     if call.f == "read":
         return sorted(elements)
@@ -100,7 +100,7 @@ def _set(objects: Objects, call: Call) -> Any:
     return call.value
 
 
-def _queue(objects: Objects, call: Call) -> Any:
+def _perform_on_queue(objects: Objects, call: Call) -> Any:
     queue: list[Any] = objects.setdefault(None, [])
     if call.f == "enqueue":
         queue.append(call.value)
@@ -112,14 +112,14 @@ def _queue(objects: Objects, call: Call) -> Any:
     return taken
 
 
-def _counter(objects: Objects, call: Call) -> Any:
+def _perform_on_counter(objects: Objects, call: Call) -> Any:
     if call.f == "read":
         return objects.get(call.key, 0)
     objects[call.key] = objects.get(call.key, 0) + call.value
     return call.value
 
 
-def _bank(objects: Objects, call: Call) -> Any:
+def _perform_on_bank(objects: Objects, call: Call) -> Any:
     if call.f == "read":
         return dict(objects)
     source, to, amount = (call.value[name] for name in ("from", "to", "amount"))
@@ -130,7 +130,7 @@ def _bank(objects: Objects, call: Call) -> Any:
     return call.value
 
 
-def _transaction(objects: Objects, call: Call) -> Any:
+def _perform_transaction(objects: Objects, call: Call) -> Any:
     done = []
     for f, key, value in call.value:
         if f == "append":
@@ -141,9 +141,9 @@ def _transaction(objects: Objects, call: Call) -> Any:
     return done
 
 
-def _lock(objects: Objects, call: Call) -> Any:
+def _perform_on_lock(objects: Objects, call: Call) -> Any:
     if call.f in ("read", "write"):
-        return _register(objects, call)
+        return _perform_on_register(objects, call)
     token, expires = objects.get("lock", (0, 0.0))
     is_taken = time.monotonic() < expires
     if call.f == "acquire":
@@ -164,14 +164,14 @@ def _lock(objects: Objects, call: Call) -> Any:
 
 
 OBJECTS = {
-    "register": _register,
-    "cas-register": _register,
-    "kv": _register,
-    "set": _set,
-    "queue": _queue,
-    "counter": _counter,
-    "bank": _bank,
-    "list-append": _transaction,
-    "rw-register": _transaction,
-    "lock": _lock,
+    "register": _perform_on_register,
+    "cas-register": _perform_on_register,
+    "kv": _perform_on_register,
+    "set": _perform_on_set,
+    "queue": _perform_on_queue,
+    "counter": _perform_on_counter,
+    "bank": _perform_on_bank,
+    "list-append": _perform_transaction,
+    "rw-register": _perform_transaction,
+    "lock": _perform_on_lock,
 }

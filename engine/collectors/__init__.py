@@ -53,7 +53,7 @@ class WatchedNode:
             self._permit_reading(self.target, self.node)
 
     def mask(self, text: str) -> str:
-        """The text without the run's credentials, the secrets in the node's environment, and what looks secret."""
+        """Masks the run's credentials, the secrets in the node's environment, and whatever looks secret."""
         return self.secrets.mask(self.node, text)
 
     def record(self, data: Json, *, at: int | None = None) -> None:
@@ -97,7 +97,7 @@ class Collector(ABC):
 
     @classmethod
     def applies(cls, services: Sequence[Target], others: Sequence[Target]) -> bool:
-        """Whether a run that watches `services` and knows of `others` needs it. If not, it is not started."""
+        """Returns whether a run that watches `services` and knows of `others` needs this collector."""
         return True
 
     @abstractmethod
@@ -110,7 +110,7 @@ class Collector(ABC):
 
     @abstractmethod
     def summarize(self, recording: NodeRecording) -> list[Json]:
-        """The node's rows of `Result.measurements[NAME]`, to which chaosboard adds `service` and `node`.
+        """Returns the node's rows of `Result.measurements[NAME]`. chaosboard adds `service` and `node`.
 
         It reads only the recording, because a run can be analyzed again later and on another host.
         """
@@ -120,5 +120,5 @@ REGISTRY: Registry[Collector] = Registry(__name__, Collector, "collector", famil
 
 
 def file_name(collector: str) -> str:
-    """The collector's recording in the directory of a run."""
+    """Returns the name of the collector's recording in the directory of a run."""
     return f"collected-{collector}.jsonl"

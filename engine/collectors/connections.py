@@ -77,7 +77,7 @@ class _Watch:
         self._peers = {inode: peer for inode, peer in self._peers.items() if inode in held}
         lasting = [inode for inode, since in self._since.items() if since < now]
         if any(inode not in self._peers for inode in lasting):
-            self._identify(held, now)
+            self._identify_peers(held, now)
         counts = Counter(peer for inode in lasting if (peer := self._peers[inode]) is not None)
         entry = {"pid": main, "counts": dict(counts.most_common(MAX_PEERS))}
         if self._polled_at and entry != self._recorded and self._watched.room() > RESERVE:
@@ -85,20 +85,28 @@ class _Watch:
             self._recorded = entry
         self._polled_at = now
 
-    def _identify(self, held: dict[int, str], now: int) -> None:
+    def _identify_peers(self, held: dict[int, str], now: int) -> None:
         table = held_sockets.table(self._found[0])
         served = {each.own_port for each in table.values() if each.state == tcp_sockets.LISTEN}
         for inode in held.keys() - self._peers.keys():
             if each := table.get(inode):
-                self._peers[inode] = None if each.own_port in served else self._name(each.host, each.port)
+                self._peers[inode] = (
+                    None if each.own_port in served else self._dependency_name(each.host, each.port)
+                )
             elif self._since[inode] < now:
                 self._peers[inode] = UNKNOWN if held_sockets.is_tcp(held[inode]) else None
 
-    def _name(self, host: str, port: int) -> str:
-        """A redirected socket still has the dependency's address, and the address of a link is that of its node."""
+    def _dependency_name(self, host: str, port: int) -> str:
+        """Returns the name of the dependency at an address, or else its port.
+
+        A redirected socket still has the dependency's address, and a link has that of its node.
+        """
         watched = self._watched
         known = [
-            (s.name, end) for s in watched.services if s.name in watched.target.depends_on for end in _ends(s)
+            (s.name, end)
+            for s in watched.services
+            if s.name in watched.target.depends_on
+            for end in _endpoints(s)
         ]
         names = {name for name, end in known if end == (host, port)}
         names = names or {name for name, end in known if end[1] == port}
@@ -118,18 +126,18 @@ class _Watch:
             if peer is not None
         )
         groups = [[*group, number] for group, number in held.items()]
-        threads = sum(map(_threads, self._pids))
+        threads = sum(map(_count_threads, self._pids))
         self._watched.record({"pid": self._found[0], "threads": threads, "held": groups}, at=now)
 
 
-def _ends(service: Target) -> Iterator[tuple[str, int]]:
+def _endpoints(service: Target) -> Iterator[tuple[str, int]]:
     for node in service.nodes:
         for address in (node.address, node.upstream, *node.aliases):
             with suppress(ValueError):
                 yield split_address(address)
 
 
-def _threads(pid: int) -> int:
+def _count_threads(pid: int) -> int:
     with suppress(OSError):
         return len(os.listdir(f"/proc/{pid}/task"))
     return 0

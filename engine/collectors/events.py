@@ -40,13 +40,13 @@ class Events(Collector):
             watched.record({"liveness": driver.liveness_probe(watched.node)})
         before, memory["polled"] = memory.get("polled", 0), now_ns()
         if not memory.get("is_refused"):
-            _record_new(watched, driver, before)
+            _record_new_events(watched, driver, before)
 
     def summarize(self, recording: NodeRecording) -> list[Json]:
         return [{**data, "at": at} for at, data in recording.entries if at >= 0 or "reason" not in data]
 
 
-def _record_new(watched: WatchedNode, driver: Kubernetes, last_poll: int) -> None:
+def _record_new_events(watched: WatchedNode, driver: Kubernetes, last_poll: int) -> None:
     memory = watched.memory
     try:
         watched.check_access()

@@ -16,16 +16,16 @@ class Exits(Collector):
     """When and how a node or one of its workers ended, and when the node was started again."""
 
     def poll(self, watched: WatchedNode) -> None:
-        _poll(watched, last=False)
+        _record_exits(watched, last=False)
 
     def finish(self, watched: WatchedNode) -> None:
-        _poll(watched, last=True)
+        _record_exits(watched, last=True)
 
     def summarize(self, recording: NodeRecording) -> list[Json]:
         return exit_rows.rows(recording)
 
 
-def _poll(watched: WatchedNode, *, last: bool) -> None:
+def _record_exits(watched: WatchedNode, *, last: bool) -> None:
     memory = watched.memory
     if "watch" not in memory:
         memory.update(
@@ -41,18 +41,18 @@ def _poll(watched: WatchedNode, *, last: bool) -> None:
             lived = None if end.started is None else (end.at - end.started) / 1e9
             watched.record({"exit": end.life, "lived": lived, **facts}, at=end.at)
     if life is not None and life.id != memory.get("life"):
-        _record_turn(watched, life, new.get(memory.get("life", "")))
+        _record_life_change(watched, life, new.get(memory.get("life", "")))
     for id, row in new.items():
         is_recycled = row["worker"] and row["status"] == 0
         if not is_recycled and id not in memory["noted"] and memory["extra_notes"] < MAX_EXTRA_NOTES:
             memory["noted"].add(id)
             memory["extra_notes"] += 1
             subject = f"A worker of {watched.node.name}" if row["worker"] else watched.node.name
-            watched.note(f"{subject} {exit_rows.how(row)}", at=row["at"])
+            watched.note(f"{subject} {exit_rows.describe_exit(row)}", at=row["at"])
 
 
-def _record_turn(watched: WatchedNode, life: Life, end: Json | None) -> None:
-    """Records that the node has another life now, or none. `end` is the exit of the life before."""
+def _record_life_change(watched: WatchedNode, life: Life, end: Json | None) -> None:
+    """Records that the node started, restarted or ended. `end` is the exit of its previous process."""
     before, at = watched.memory.get("life"), now_ns() - int(life.age * 1e9)
     watched.memory["life"] = life.id
     watched.record({"life": life.id}, at=at)
@@ -60,7 +60,7 @@ def _record_turn(watched: WatchedNode, life: Life, end: Json | None) -> None:
         return
     if end:
         watched.memory["noted"].add(before)
-        what = exit_rows.how(end) + (" and restarted" if life.id else "")
+        what = exit_rows.describe_exit(end) + (" and restarted" if life.id else "")
     elif before:
         what = ("restarted" if life.id else "ended") + (f": {life.ended}" if life.ended else "")
     else:

@@ -7,7 +7,7 @@ from typing import ClassVar
 
 from engine.collectors import Collector, NodeRecording, WatchedNode
 from engine.collectors.shared import code_lines
-from engine.collectors.shared.log_lines import cleaned, may_alarm, pids_in
+from engine.collectors.shared.log_lines import clean_text, may_alarm, pids_in
 from engine.collectors.shared.log_patterns import Pattern, Patterns
 from engine.collectors.shared.log_reader import LogReader, Message
 from engine.drivers.logs import files, node, reading
@@ -87,7 +87,10 @@ def _why_not_read(watched: WatchedNode, claims: files.Claims) -> str:
 
 
 def _tracebacks(messages: Iterable[Message], language: str) -> Iterator[Message]:
-    """Of a shared file. The line before a traceback is left out, since the other service may have written it."""
+    """Yields only the tracebacks in `language`, from a log file that several services share.
+
+    The line before a traceback is left out, since the other service may have written it.
+    """
     for message in messages:
         trace = stack_traces.read(message.text) if message.is_trace else None
         if trace and trace.language == language:
@@ -127,21 +130,24 @@ class _NodeLog:
         began, pace = now_ns(), reading.Pacer()
         self._read(pace)
         for source, reader in self._readers.items():
-            self._count(source, reader.settled(began - QUIET), pace)
+            self._count_messages(source, reader.take_messages(began - QUIET), pace)
         self._record(began - max(10**9, (began - self._began) // 60))  # a long run records counts less often
 
     def finish(self) -> None:
         self._read(None)
         for source, reader in self._readers.items():
-            self._count(source, reader.finish(), None)
+            self._count_messages(source, reader.finish(), None)
         self._record(now_ns())
         if self._dropped:
             self._watched.record({"dropped": self._dropped})
         if why := self._logs.missing or self._why_skipped:
-            self._watched.record({"missing": self._patterns.example(cleaned(why))})
+            self._watched.record({"missing": self._patterns.example(clean_text(why))})
 
     def _read(self, pace: reading.Pacer | None) -> None:
-        """The last read comes after the last rollback, and needs no `pace`."""
+        """Reads the new log text and counts its messages. When it falls behind, it reads only errors.
+
+        The last read comes after the last rollback, and needs no `pace`.
+        """
         self._logs.node, began = self._watched.node, time.thread_time()
         late_at, size = time.monotonic() + LATE_AFTER, 0
         passed: dict[str, str] = {}  # by source, the chunk that was just skipped: an error may begin in it
@@ -153,19 +159,20 @@ class _NodeLog:
             is_behind = spent >= SKIM_AFTER or (size > FLOOD and time.monotonic() > late_at)
             wanted = 3 if not is_behind or (spent < SKIP_AFTER and may_alarm(text)) else wanted - 1
             if skipped or wanted <= 0:
-                self._count(source, reader.skip(), pace)
+                self._count_messages(source, reader.skip(), pace)
             self._dropped += skipped
             if wanted > 0:
                 before = passed.pop(source, "")
                 self._dropped -= max(0, before.count("\n") - 1)
-                self._count(source, reader.feed(before + text, at), pace)
+                self._count_messages(source, reader.feed(before + text, at), pace)
             else:
                 self._dropped += text.count("\n")
                 passed[source] = text
             if pace:
                 pace()
 
-    def _count(self, source: str, messages: Iterable[Message], pace: reading.Pacer | None) -> None:
+    def _count_messages(self, source: str, messages: Iterable[Message], pace: reading.Pacer | None) -> None:
+        """Counts the messages by pattern and fault, and keeps a masked example of each pattern."""
         injections = sorted(self._watched.injections())
         if language := self._logs.only_language(source):
             messages = _tracebacks(messages, language)
@@ -175,20 +182,22 @@ class _NodeLog:
             if pace:
                 pace()
             faults = bisect(injections, message.at)
-            if (pattern := self._patterns.of(message, faults)) is None:
+            if (pattern := self._patterns.pattern_for(message, faults)) is None:
                 self._dropped += 1
                 continue
             if (count := self._counts.get(key := (faults, pattern))) is None:
                 parts = {"text": message.text, "root": self._logs.root, "source": source}
                 parts = {} if key in self._shown else parts
-                example: Json = {name: self._patterns.example(cleaned(text)) for name, text in parts.items()}
+                example: Json = {
+                    name: self._patterns.example(clean_text(text)) for name, text in parts.items()
+                }
                 if example:
-                    example["own"] = self._own() if message.is_trace else []
+                    example["own"] = self._own_code_folders() if message.is_trace else []
                 if example and message.is_trace and self._logs.command:
                     example["command"] = self._logs.command
                 if example and message.is_trace and pattern.is_new:
                     trace = stack_traces.read(example["text"], example["root"], example["own"])
-                    example |= code_lines.around(trace, self._logs.sources, self._watched.mask)
+                    example |= code_lines.read_code_around(trace, self._logs.sources, self._watched.mask)
                 count = self._counts[key] = _Count(message.at, message.at, example)
             count.count += 1
             count.last_at = max(count.last_at, message.at)
@@ -201,13 +210,13 @@ class _NodeLog:
             elif message.is_trace and not writers:
                 self._why_skipped = self._logs.file_problem
 
-    def _own(self) -> list[str]:
-        """A folder is masked as in a frame, where a password that is also its name stays."""
+    def _own_code_folders(self) -> list[str]:
+        """Returns the node's own packages and folders, masked as a frame is: a folder named like a password stays."""
         folders = (self._watched.mask(f"{each}/a.py").removesuffix("/a.py") for each in self._logs.folders)
         return sorted({*self._logs.own, *folders})
 
     def _record(self, before: int) -> None:
-        """Records first examples, and the counts that began `before`."""
+        """Records each pattern's first example, and the counts that began no later than `before`."""
         for key, count in list(self._counts.items()):
             if not count.example and count.at > before:
                 continue

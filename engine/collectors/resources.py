@@ -38,11 +38,11 @@ class Resources(Collector):
             sample, pause = state.meter.sample(watched.node), state.meter.pause
         state.due = began + max(pause, self.interval * 2**stage) - self.interval / 2
         if sample or state.had_sample:  # one empty entry ends the line in the chart
-            watched.record(_figures(sample or Sample()))
+            watched.record(_sample_as_json(sample or Sample()))
         state.had_sample = sample is not None
 
     def finish(self, watched: WatchedNode) -> None:
-        """The last poll is recent enough."""
+        """Takes no further sample, since the last poll is recent enough."""
 
     def summarize(self, recording: NodeRecording) -> list[Json]:
         if not (entries := recording.entries):
@@ -70,7 +70,7 @@ class _State:
     had_sample: bool = False
 
 
-def _figures(sample: Sample) -> Json:
+def _sample_as_json(sample: Sample) -> Json:
     known = {name: value for name, value in sample._asdict().items() if value is not None}
     return {name: value for name, value in known.items() if value or name != "restarts"}
 

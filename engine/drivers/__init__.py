@@ -1,4 +1,4 @@
-"""Drivers: how a node is reached, and by which of them a fault is carried."""
+"""Drivers control nodes. This module finds a service's nodes, and the driver for a fault."""
 
 from contextlib import suppress
 from dataclasses import replace
@@ -18,7 +18,7 @@ from engine.errors import BadInput, EngineError, Fix, Problem, Refused
 from engine.formats.text import join
 from engine.host.process_tracking import host_snapshot
 from engine.parameters import Privilege, build, dump
-from engine.target import WORKER, Node, Target, identity, kind_of, nowhere
+from engine.target import WORKER, Node, Target, kind_of, normalize_address, placeholder_address
 from engine.target.capabilities import (
     WORDS,
     Either,
@@ -52,10 +52,10 @@ __all__ = [
     "control",
     "driver_for",
     "drivers_of",
+    "drivers_offering",
     "find",
     "follow",
     "is_local",
-    "offering",
     "privileges_of",
     "selector_of",
     "selectors",
@@ -74,13 +74,13 @@ _NODES = {  # what the common drivers control
 
 
 def privileges_of(node: Node, where: str) -> list[Privilege]:
-    """What the driver of `node` has chaosboard do with its own rights. Raises BadInput."""
+    """Returns what the node's driver does with chaosboard's own rights. Raises BadInput."""
     own = control(node)
     return own.privileges(f"{where}.{node.control}") if own else []
 
 
 def is_local(node: Node) -> bool:
-    """Whether `node` is named relative to one host, as by a pid or a link: another host would hit something else."""
+    """Returns whether the node's address or driver, such as a pid, is valid on one host only."""
     if node.upstream or node.address.startswith(("127.", "localhost:", "[::1]")):
         return True
     return node.control in REGISTRY and not REGISTRY.get(node.control).anywhere
@@ -93,11 +93,11 @@ def addresses(node: Node) -> list[str]:
     except BadInput:
         own = None
     known = [node.address, node.upstream, *node.aliases, *(own.known_at() if own else ())]
-    return [identity(address) for address in known if address]
+    return [normalize_address(address) for address in known if address]
 
 
 def called_at(node: Node) -> list[str]:
-    """As `addresses`, with those that only the node's container engine or cluster knows, if it answers."""
+    """Returns the node's addresses, plus those that its container engine or cluster reports."""
     known = addresses(node)
     with suppress(EngineError):
         if not node.portless and (own := control(node)):
@@ -132,17 +132,17 @@ def find(target: Target) -> Target:
     found = selector.nodes_for(target.kind, target.nodes)
     kind = target.kind if target.nodes else kind_of(found, target.kind)
     if kind != WORKER:
-        found = _with_addresses(found, selector)
+        found = _mark_portless_absent(found, selector)
     if not found and not target.nodes:
         raise Refused("The selector matches nothing.", "Start the service, or change the selector.")
     if not target.nodes and (why := selector.why_incomplete(found)):
         raise Refused(why, "Start the service, or change the selector.")
-    nodes = _with_known_places(found, target.nodes) or tuple(node.gone() for node in target.nodes)
+    nodes = _keep_known_placement(found, target.nodes) or tuple(node.gone() for node in target.nodes)
     return replace(target, nodes=nodes, kind=kind, selector={next(iter(target.selector)): dump(selector)})
 
 
-def _with_known_places(found: tuple[Node, ...], known: tuple[Node, ...]) -> tuple[Node, ...]:
-    """A node keeps its zone and its host, which a user may have set, unless it has moved to another host."""
+def _keep_known_placement(found: tuple[Node, ...], known: tuple[Node, ...]) -> tuple[Node, ...]:
+    """Copies each node's zone and host, which a user may have set, unless it moved to another host."""
     before = {node.name: node for node in known}
     return tuple(
         replace(node, zone=old.zone or node.zone, machine=old.machine)
@@ -152,15 +152,17 @@ def _with_known_places(found: tuple[Node, ...], known: tuple[Node, ...]) -> tupl
     )
 
 
-def _with_addresses(found: tuple[Node, ...], selector: Selector) -> tuple[Node, ...]:
-    """For a service that takes connections: a node that has no port is absent. Raises Refused without any port."""
+def _mark_portless_absent(found: tuple[Node, ...], selector: Selector) -> tuple[Node, ...]:
+    """Marks each node without a port as absent. Raises Refused if the selector has no port."""
     if getattr(selector, "port", "") is None:
         raise Refused("The selector has no port.", f"Enter a port, or use the type {WORKER}.")
-    return tuple(replace(node, address=nowhere(node.name)) if node.portless else node for node in found)
+    return tuple(
+        replace(node, address=placeholder_address(node.name)) if node.portless else node for node in found
+    )
 
 
 def follow(target: Target) -> Target:
-    """The same nodes of the service, each at the address that it has now. Raises as `find`."""
+    """Returns the service with each node at its current address. Raises the errors of `find`."""
     now = {node.name: node for node in find(target).nodes}
     return replace(target, nodes=tuple(now.get(node.name) or node.gone() for node in target.nodes))
 
@@ -193,7 +195,7 @@ def driver_for(node: Node, needs: Needs) -> tuple[str, Driver]:
             raise Refused(
                 f"The {node.control} driver can't inject faults inside {node.name} by itself.", remedy
             )
-    raise _unsupported(node, ways)
+    raise _build_unsupported_error(node, ways)
 
 
 @host_snapshot.once
@@ -206,9 +208,9 @@ def why_not_supported(node: Node, needs: Needs) -> str:
     return ""
 
 
-def _unsupported(node: Node, ways: list[tuple[type, ...]]) -> Refused:
-    """The error for a node whose drivers offer none of the `ways` on any host."""
-    able = offering(Either(tuple(ways)))
+def _build_unsupported_error(node: Node, ways: list[tuple[type, ...]]) -> Refused:
+    """Returns the error that explains why none of the node's drivers can inject a fault."""
+    able = drivers_offering(Either(tuple(ways)))
     if ways[0] == (Network,) and (node.control or (Packets,) not in ways):
         return Refused(
             "This fault needs a proxy in front of the service.",
@@ -249,7 +251,7 @@ def _unsupported(node: Node, ways: list[tuple[type, ...]]) -> Refused:
     )
 
 
-def offering(needs: Needs) -> list[str]:
+def drivers_offering(needs: Needs) -> list[str]:
     """The names of the drivers that offer all of `needs`, on some machine."""
     drivers: list[tuple[str, type]] = list(REGISTRY)  # mypy takes no narrower class for hashable
     return [name for name, cls in drivers if _has_methods(cls, needs)]

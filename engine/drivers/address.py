@@ -6,7 +6,7 @@ from dataclasses import asdict, dataclass
 from typing import ClassVar
 
 from engine.drivers.shared.kernel_rules import Place
-from engine.drivers.shared.queued_packets import QueuedPackets, resolved
+from engine.drivers.shared.queued_packets import QueuedPackets, resolve_node_ips
 from engine.errors import Refused
 from engine.host import processes
 from engine.host.network import networks, nft
@@ -33,13 +33,18 @@ class Address(QueuedPackets):
         self, node: Node, peers: Sequence[Node], between: str, how: LinkDisturbance
     ) -> Captured:
         """Raises Refused for an address that chaosboard or this host depends on."""
-        addresses = resolved(node)
+        addresses = resolve_node_ips(node)
         for address in addresses:
             if why := _why_protected(address, node.port):
                 raise Refused(f"Can't target {node.name}: {why}.")
         nft.refuse_unreadable()
         place = Place(peers=(), own=tuple(addresses), ports=(node.port,), spared=(), shared=True)
-        return {"name": node.name, "namespace": networks.number(), "between": between, "place": asdict(place)}
+        return {
+            "name": node.name,
+            "namespace": networks.namespace_inode(),
+            "between": between,
+            "place": asdict(place),
+        }
 
 
 def _why_protected(address: str, port: int) -> str:
@@ -47,7 +52,9 @@ def _why_protected(address: str, port: int) -> str:
         reach.check(address, port)
     except reach.Forbidden as error:
         return str(error.strerror)
-    is_lifeline = port == SSH or (processes.is_local(address) and port in networks.lifelines(os.getpid()))
+    is_lifeline = port == SSH or (
+        processes.is_local(address) and port in networks.lifeline_ports(os.getpid())
+    )
     if is_lifeline or (address, port) in (*networks.own_endpoints(), *networks.name_servers()):
         return f"chaosboard or its host depends on port {port}"
     return ""

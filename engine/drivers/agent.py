@@ -1,4 +1,4 @@
-"""Another host, reached through the board's message broker: an agent there hurts and heals."""
+"""An agent on another host, reached through the message broker, injects and rolls back faults."""
 
 import contextlib
 from dataclasses import dataclass

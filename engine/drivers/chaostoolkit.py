@@ -36,4 +36,5 @@ class Chaostoolkit(Driver):
         chaostoolkit.run(call, captured["configuration"], self.timeout, mark)
 
     def look(self, captured: Captured, call: ActionCall, tolerance: Any) -> tuple[bool, Any]:
+        """Runs a probe, and returns whether its result is within the tolerance, and that result."""
         return chaostoolkit.look(call, tolerance, captured["configuration"], self.timeout)

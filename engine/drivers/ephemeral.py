@@ -60,18 +60,18 @@ class Ephemeral(RemoteDriver):
         return Api(self.kubeconfig, self.context, self.server, self.ca_fingerprint)
 
     def why_not_inject(self, node: Node) -> str:
-        """Changes nothing in the pod."""
+        """Returns why no ephemeral container can be added to the pod, or "". Changes nothing there."""
         try:
             api = self._api()
-            self._target(pod := api.call("GET", self._place))
+            self._target_container(pod := api.call("GET", self._place))
             wanted = [(*right, self._place.namespace) for right in RIGHTS]
             return why_not_allowed(api, wanted) or self._why_not_admitted(api, pod)
         except EngineError as error:
             return str(error)
 
     def _why_not_admitted(self, api: Api, pod: Object) -> str:
-        """A dry run shows whether a policy of the cluster forbids the image or a privileged container."""
-        if not (patch := self._with_container(pod)):
+        """Returns why the cluster's policies reject the ephemeral container in a dry run, or ""."""
+        if not (patch := self._build_container_patch(pod)):
             return ""
         patch["metadata"] = {"resourceVersion": pod["metadata"]["resourceVersion"]}
         try:
@@ -86,18 +86,23 @@ class Ephemeral(RemoteDriver):
 
     def footprint(self, node: Node) -> Footprint:
         api = self._api()
-        return footprints.of_pod(api, api.call("GET", self._place), node.port)
+        return footprints.pod_footprint(api, api.call("GET", self._place), node.port)
 
     def prepare(self, node: Node) -> bool:
         return False
 
     def release(self, node: Node) -> None:
-        """The container ends by itself."""
+        """Does nothing, since the ephemeral container ends by itself."""
 
     def connect(self) -> None:
+        """Adds the ephemeral container to the pod if needed, and waits until its engine answers."""
         api, end = self._api(), time.monotonic() + START_TIMEOUT
-        pod = api.change(self._place, self._with_container, sub="ephemeralcontainers")
-        while pod and (name := self._ours(pod)) and "running" not in (status := _state(pod, name)):
+        pod = api.change(self._place, self._build_container_patch, sub="ephemeralcontainers")
+        while (
+            pod
+            and (name := self._active_container_name(pod))
+            and "running" not in (status := _container_state(pod, name))
+        ):
             reason = status.get("waiting", {}).get("reason")
             if reason not in STARTING or time.monotonic() > end:
                 raise Refused(
@@ -106,13 +111,13 @@ class Ephemeral(RemoteDriver):
                 )
             time.sleep(POLL_INTERVAL)
             pod = api.get(self._place)
-        self._line().ask({"do": "hello"}, START_TIMEOUT)
+        self._engine_connection().ask({"do": "hello"}, START_TIMEOUT)
 
     def exchange(self, message: Message) -> RemoteAnswer:
-        return self._line().ask(message, answer_timeout(message))
+        return self._engine_connection().ask(message, answer_timeout(message))
 
     def tell(self, message: Message) -> None:
-        lines.tell(self._key, self._line, message)
+        lines.send_in_background(self._key, self._engine_connection, message)
 
     def prepare_remote(
         self, record: Any, seconds: float, together: bool, peers: Sequence[Node] = ()
@@ -120,14 +125,14 @@ class Ephemeral(RemoteDriver):
         super().prepare_remote(record, seconds, together, peers)
         pod = self._api().call("GET", self._place)
         copy = self.ask({"do": "copy", "id": record.id})["copy"]
-        return {"uid": pod["metadata"]["uid"], "container": self._target(pod), "copy": copy}
+        return {"uid": pod["metadata"]["uid"], "container": self._target_container(pod), "copy": copy}
 
     def look_remote(self, record: Any) -> ReadBack:
-        return self._gone(record) or super().look_remote(record)
+        return self._check_pod_gone(record) or super().look_remote(record)
 
     def effect_remote(self, record: Any) -> Effect:
         pod = self._api().get(self._place)
-        if gone := self._gone_from(pod, record):
+        if gone := self._read_back_if_gone(pod, record):
             return Effect(False, gone.text)
         if pod and _has_ended_with_container(pod, record.captured):
             if record.fault == "pause":
@@ -137,7 +142,7 @@ class Ephemeral(RemoteDriver):
         return super().effect_remote(record)
 
     def heal_remote(self, record: Any) -> ReadBack:
-        if gone := self._gone(record):
+        if gone := self._check_pod_gone(record):
             return gone
         with contextlib.suppress(Unreachable):
             return super().heal_remote(record)
@@ -155,28 +160,29 @@ class Ephemeral(RemoteDriver):
         pod = self._api().get(self._place)
         return pod is None or _has_ended_with_container(pod, record.captured)
 
-    def _gone(self, record: Any) -> ReadBack | None:
-        return self._gone_from(self._api().get(self._place) if record.captured else None, record)
+    def _check_pod_gone(self, record: Any) -> ReadBack | None:
+        return self._read_back_if_gone(self._api().get(self._place) if record.captured else None, record)
 
-    def _gone_from(self, pod: Object | None, record: Any) -> ReadBack | None:
+    def _read_back_if_gone(self, pod: Object | None, record: Any) -> ReadBack | None:
+        """Reports a finished rollback if nothing was injected or the pod is gone. Otherwise returns None."""
         if not record.captured:
             return ReadBack(True, "nothing was done in the pod")
         if pod is None or pod["metadata"]["uid"] != record.captured["uid"]:
             return ReadBack(True, f"the pod {self._place.name} is gone, and the fault with it")
         return None
 
-    def _line(self) -> lines.Line:
+    def _engine_connection(self) -> lines.Line:
         def start() -> lines.Line:
             api = self._api()
-            if not (name := self._ours(api.call("GET", self._place))):
+            if not (name := self._active_container_name(api.call("GET", self._place))):
                 raise Unreachable(
                     f"The ephemeral container in pod {self._place.name} has ended.", "Check its log."
                 )
             return lines.Line(api, self._place, name, ENGINE)
 
-        return lines.kept(self._key, start)
+        return lines.get_or_open(self._key, start)
 
-    def _target(self, pod: Object) -> tuple[str, str]:
+    def _target_container(self, pod: Object) -> tuple[str, str]:
         """The name and the id of the container that faults hit. Raises Refused or Unreachable."""
         if pod["spec"].get("hostNetwork") or pod["spec"].get("hostPID"):
             raise Refused(
@@ -184,36 +190,38 @@ class Ephemeral(RemoteDriver):
                 "fault could affect the whole host.",
                 "Use agents.",
             )
-        name = containers.application(pod, self.local["pod"].get("container") or _entered(pod))
+        name = containers.target_container(
+            pod, self.local["pod"].get("container") or _first_entered_container(pod)
+        )
         if id := containers.running_id(pod, name):
             return name, id
         raise Unreachable(f"No container {name} runs in pod {self._place.name}.")
 
-    def _wanted(self, pod: Object) -> Object:
-        name, id = self._target(pod)
+    def _container_spec(self, pod: Object) -> Object:
+        name, id = self._target_container(pod)
         return {
             "image": self.image,
             "targetContainerName": name,
             "env": [{"name": state.CONTAINER, "value": id}],
         }
 
-    def _ours(self, pod: Object) -> str:
+    def _active_container_name(self, pod: Object) -> str:
         """The name of the ephemeral container that runs or starts; "" where there is none."""
-        env = self._wanted(pod)["env"][0]
+        env = self._container_spec(pod)["env"][0]
         for container in pod["spec"].get("ephemeralContainers", ()):
-            status = _state(pod, container["name"])
+            status = _container_state(pod, container["name"])
             fits = "running" in status or container["image"] == self.image
             if env in container.get("env", ()) and fits and "terminated" not in status:
                 return str(container["name"])
         return ""
 
-    def _with_container(self, pod: Object) -> Object | None:
-        """Kubernetes never removes one from a pod, so each gets a new name."""
-        if self._ours(pod):
+    def _build_container_patch(self, pod: Object) -> Object | None:
+        """Returns the patch that adds an ephemeral container under a new name, or None if one is active."""
+        if self._active_container_name(pod):
             return None
         earlier = pod["spec"].get("ephemeralContainers", [])
         taken = {container["name"] for container in earlier}
-        container = self._wanted(pod) | {
+        container = self._container_spec(pod) | {
             "name": next(name for number in count(1) if (name := f"{PREFIX}{number}") not in taken),
             "command": [*ENGINE, "--idle", str(IDLE_TIMEOUT)],
             "securityContext": {"privileged": True, "runAsUser": 0, "runAsNonRoot": False},
@@ -222,19 +230,19 @@ class Ephemeral(RemoteDriver):
 
 
 def _has_ended_with_container(pod: Object, captured: Captured) -> bool:
-    """Rules for packets stay in the pod's network. All other faults end with the container."""
+    """Returns whether the fault ended with its container. Packet rules outlive it in the pod's network."""
     if "container" not in captured or "packets" in captured["copy"]["captured"]:
         return False
     name, id = captured["container"]
     return bool(containers.running_id(pod, name) != id)
 
 
-def _entered(pod: Object) -> str:
+def _first_entered_container(pod: Object) -> str:
     """The container that chaosboard entered first. Undo records of earlier versions don't name it."""
     ours = (one for one in pod["spec"].get("ephemeralContainers", ()) if one["name"].startswith(PREFIX))
     return next((one.get("targetContainerName", "") for one in ours), "")
 
 
-def _state(pod: Object, name: str) -> Object:
+def _container_state(pod: Object, name: str) -> Object:
     statuses = pod.get("status", {}).get("ephemeralContainerStatuses", ())
     return next((status["state"] for status in statuses if status["name"] == name), {})

@@ -12,7 +12,7 @@ from engine.drivers.local import enclosure, followed_node, node_managers
 from engine.drivers.local.node_pids import pids_of
 from engine.drivers.shared import elector_cuts, peer_connections
 from engine.drivers.shared.kernel_rules import SHAPED, Place, Shaper, connection_rules, rules
-from engine.drivers.shared.queued_packets import QUEUED, QueuedPackets, resolved
+from engine.drivers.shared.queued_packets import QUEUED, QueuedPackets, resolve_node_ips
 from engine.errors import EngineError, Refused, Unreachable
 from engine.formats.text import join
 from engine.host import actor, processes
@@ -44,7 +44,7 @@ class Kernel(QueuedPackets):
         return "" if has_netem else _CANNOT_CHANGE
 
     def defers(self, capability: type) -> bool:
-        """Not every kernel has netem, so the packet queue comes first: a fault is then the same on all of them."""
+        """Returns whether to prefer the packet queue to netem, so that a fault is the same on all kernels."""
         return capability is Shaping and packet_queue.available()
 
     def mechanism_for(self, how: PacketDisturbance) -> str:
@@ -66,16 +66,20 @@ class Kernel(QueuedPackets):
     # Packets, and of these single ports
 
     def capture_packets(self, node: Node, peers: Sequence[Node]) -> Captured:
-        """Raises Refused where the node's packets look like those of others, Unreachable where it does not run."""
+        """Records the addresses and ports that identify the node's packets. Raises Refused if they can't be told from
+        others, Unreachable if it is down.
+        """
         pids = pids_of(node)
-        namespace, place = networks.number(pids[0]), f"/proc/{pids[0]}/ns/net"
+        namespace, place = networks.namespace_inode(pids[0]), f"/proc/{pids[0]}/ns/net"
         networks.inside(place, nft.refuse_unreadable)
         here = networks.addresses(place)
-        seen = {peer.name: _pids_or_none(peer) for peer in peers}
-        theirs = {peer.name: _addresses(peer, seen[peer.name], namespace) for peer in peers}
-        shared = networks.is_hosts(namespace) or any(_within(family, namespace) for family in seen.values())
-        own = resolved(node) if shared else here
-        alike = _alike(own, theirs) if shared else []
+        seen = {peer.name: _local_pids_or_empty(peer) for peer in peers}
+        theirs = {peer.name: _source_addresses(peer, seen[peer.name], namespace) for peer in peers}
+        shared = networks.is_host_namespace(namespace) or any(
+            _is_in_namespace(family, namespace) for family in seen.values()
+        )
+        own = resolve_node_ips(node) if shared else here
+        alike = _ambiguous_addresses(own, theirs) if shared else []
         redirected = [] if shared else [ports for _, *ports in networks.inside(place, nft.redirects)]
         captured: Captured = {
             "namespace": namespace,
@@ -83,28 +87,33 @@ class Kernel(QueuedPackets):
             "pids": pids,
             "followed": {
                 each.name: followed_node.capture(each, seen.get(each.name, pids))
-                for each in (node, *(peer for peer in peers if _is_apart(peer, seen[peer.name], pids)))
+                for each in (
+                    node,
+                    *(peer for peer in peers if _has_own_processes(peer, seen[peer.name], pids)),
+                )
             },
             "name": node.name,
             "shared": shared,
             "mine": own,
             "served": listening.addresses_at(_own_port(node), pids, here) if shared else [],
             "peers": theirs,
-            "alike": _sharing(node.name, alike) if alike else "",
-            "ports": networks.listening(pids, pids[0]) if shared else [],
-            "manager_ports": networks.listening(node_managers.managers_of(pids), pids[0]) if shared else [],
+            "alike": _shared_network_message(node.name, alike) if alike else "",
+            "ports": networks.listening_ports(pids, pids[0]) if shared else [],
+            "manager_ports": networks.listening_ports(node_managers.managers_of(pids), pids[0])
+            if shared
+            else [],
             "port": _own_port(node),
             "listening": [] if shared else sorted({*sockets(pids[0], TCP).values()}),
-            "forwarded": not shared and networks.is_forwarded(place, resolved(node)),
+            "forwarded": not shared and networks.is_forwarded(place, resolve_node_ips(node)),
             "theirs": sorted({_own_port(peer) for peer in peers}),
-            "bound": _bound([pids]),
-            "bound_there": _bound(seen.values()) if all(seen.values()) else None,
-            "spared": sorted({*networks.lifelines(pids[0])} - {proxy for _, proxy in redirected}),
+            "bound": _bound_ports([pids]),
+            "bound_there": _bound_ports(seen.values()) if all(seen.values()) else None,
+            "spared": sorted({*networks.lifeline_ports(pids[0])} - {proxy for _, proxy in redirected}),
             "redirected": redirected,  # [port, port of its link proxy]
             "endpoints": networks.own_endpoints(),
             "names": networks.name_servers() if shared else [],
         }
-        _refuse_lifelines(captured)
+        _refuse_vital_ports(captured)
         if (
             alike
             and all(_is_local(peer, seen[peer.name], namespace) for peer in peers)
@@ -112,8 +121,11 @@ class Kernel(QueuedPackets):
             and packet_queue.available()
         ):
             captured["members"] = [
-                peer_connections.member(node, pids, own),
-                *(peer_connections.member(peer, seen[peer.name], theirs[peer.name]) for peer in peers),
+                peer_connections.describe_member(node, pids, own),
+                *(
+                    peer_connections.describe_member(peer, seen[peer.name], theirs[peer.name])
+                    for peer in peers
+                ),
             ]
         return captured
 
@@ -123,20 +135,22 @@ class Kernel(QueuedPackets):
     def capture_queue(
         self, node: Node, peers: Sequence[Node], between: str, how: LinkDisturbance
     ) -> Captured | None:
-        """None where traffic control can limit the bandwidth: it carries far higher rates than a process does."""
+        """Records which packets to queue. Returns None if there is no queue or traffic control fits better, as it carries
+        higher rates.
+        """
         if QUEUED.isdisjoint(how) or not packet_queue.available():
             return None
         captured = self.capture_packets(node, peers)
         if "rate" in how and _is_shapeable(captured):
             return None
         by_process = "members" in captured and between == "peers"
-        place = _place(captured, {"between": "all" if by_process else between})
+        place = _select_packets(captured, {"between": "all" if by_process else between})
         needed = ("name", "namespace", "members", "followed")
         kept: Captured = {key: captured[key] for key in needed if key in captured}
         return {**kept, "between": between, "place": asdict(place)}
 
     def with_coordinators(self, node: Node, captured: Captured) -> Captured:
-        """The ports of etcd are cut at every address, since Patroni would turn to another member."""
+        """Adds the node's coordinators to a partition. All etcd members are blocked, or Patroni would use another."""
         pids = pids_of(node)
         of_manager = node_managers.capture(pids)
         found, spared = of_manager["coordinators"], WEB_PORTS if captured["shared"] else ()
@@ -157,25 +171,26 @@ class Kernel(QueuedPackets):
         }
 
     def tell_apart(self, captured: Captured, how: PacketDisturbance) -> None:
+        """Raises Refused if the rules can't single out the requested traffic, or a port is protected."""
         asked = how.get("ports", [])
         if spared := sorted({*asked} & {*captured["spared"]}):
-            raise Refused(_lifeline(f"Port {spared[0]}"))
-        if unknown := [port for port in asked if not _may_be(port, captured, how["between"])]:
+            raise Refused(_vital_port_message(f"Port {spared[0]}"))
+        if unknown := [port for port in asked if not _can_port_match(port, captured, how["between"])]:
             ports = [str(port) for port in captured["bound"]]
             raise Refused(
                 f"{captured['name']} does not listen on port {unknown[0]}, so nothing would be blocked.",
                 f"It listens on {join(ports)}." if ports else "Start it and try again.",
             )
-        _place(captured, how)
+        _select_packets(captured, how)
 
     def disturb_packets(self, captured: Captured, mark: str, how: PacketDisturbance, until: float) -> None:
         seconds = until - time.time()  # counted from when the rules are made, however long that takes
-        place = _place(captured, how)
+        place = _select_packets(captured, how)
         if shaped := bool(SHAPED & set(how)):
-            _refuse_shape(captured, how)
+            _check_can_shape(captured, how)
         if not (entry := networks.path(captured["namespace"])):
             raise Unreachable(f"The network of {captured['name']} is gone.", "The process may have exited.")
-        if _by_connection(captured, how):
+        if _must_block_by_connection(captured, how):
             fixed = peer_connections.fixed_flows(captured, how, _closed_to_all(captured, how))
             users, passing = (
                 peer_connections.queued_users(captured),
@@ -187,7 +202,7 @@ class Kernel(QueuedPackets):
             networks.inside(entry, lambda: nft.renew(mark, seconds))  # the partition begins only now
             return
 
-        def work() -> None:
+        def install_rules() -> None:
             shaper = None
             nft.refuse_foreign(mark)
             if shaped:
@@ -197,21 +212,21 @@ class Kernel(QueuedPackets):
             picked: PacketDisturbance = {**how, "between": "clients"} if "enclosure" in captured else how
             nft.make(mark, rules(place, picked, seconds, shaper))
 
-        networks.inside(entry, work)
+        networks.inside(entry, install_rules)
 
     def block_connections(
         self, captured: Captured, mark: str, how: PacketDisturbance, alive: Callable[[], bool]
     ) -> None:
-        """The work of the actor of a partition between nodes that share an address."""
+        """Blocks connections between nodes that share an address, while `alive()`. Runs in the actor."""
         if entry := networks.path(captured["namespace"]):
             peer_connections.block(entry, captured, mark, how, alive)
 
     def packet_effect(self, captured: Captured, mark: str, how: PacketDisturbance) -> Effect:
         if not (entry := networks.path(captured["namespace"])):
             return Effect(False)
-        if _by_connection(captured, how):
+        if _must_block_by_connection(captured, how):
             return networks.inside(entry, lambda: peer_connections.effect(mark))
-        effect = networks.inside(entry, lambda: _effect(mark, how))
+        effect = networks.inside(entry, lambda: _read_packet_counters(mark, how))
         if effect.interrupted and not captured["shared"] and processes.status(captured["pid"]) == "gone":
             return Effect(False)  # the rules ended with the node, and a new network has reused the number
         return effect
@@ -220,14 +235,17 @@ class Kernel(QueuedPackets):
         if entry := networks.path(captured["namespace"]):
             if "members" in captured:
                 networks.inside(entry, lambda: peer_connections.detach(mark))
-            networks.inside(entry, lambda: nft.drop(mark) if captured["shared"] else _drop(mark))
+            networks.inside(
+                entry, lambda: nft.drop(mark) if captured["shared"] else _remove_rules_and_shaping(mark)
+            )
         if "members" in captured:
             actor.end(mark)
             actor_notes.forget(mark)
 
     def undisturbed(self, captured: Captured, mark: str) -> ReadBack:
+        """Verifies that the fault's firewall rules, traffic shaping and helper process are gone."""
         name = captured["name"]
-        if "members" in captured and (pids := actor.left(mark)):
+        if "members" in captured and (pids := actor.describe_processes(mark)):
             return ReadBack(
                 False, f"the process that blocks the connections of {name} still runs: {join(pids)}"
             )
@@ -235,7 +253,7 @@ class Kernel(QueuedPackets):
             return ReadBack(True, f"the network of {name} is gone, and its rules with it")
         tables = networks.inside(entry, lambda: nft.read(mark))
         # A shared network is never shaped, and loading pyroute2 would delay the end of the rollback.
-        left = [] if captured["shared"] else networks.inside(entry, lambda: shaping.left(mark))
+        left = [] if captured["shared"] else networks.inside(entry, lambda: shaping.describe_leftovers(mark))
         if not all(nft.is_ours(table, mark) for table in tables):
             return ReadBack(None, f"nftables has a table {nft.table_of(mark)} that chaosboard did not make")
         if tables or left:
@@ -244,17 +262,17 @@ class Kernel(QueuedPackets):
         return ReadBack(True, "the firewall rules are removed")
 
 
-def _effect(mark: str, how: PacketDisturbance) -> Effect:
-    """What the counters of `mark` show in the network namespace of this thread."""
+def _read_packet_counters(mark: str, how: PacketDisturbance) -> Effect:
+    """Returns the fault's effect, from its packet counters in this thread's network namespace."""
     tables = nft.read(mark)
     if not tables:
         return Effect(False, interrupted=True)
-    holds, packets = all(map(nft.is_live, tables)), sum(map(nft.counted, tables))
+    holds, packets = all(map(nft.is_live, tables)), sum(map(nft.packet_count, tables))
     if len(tables) == 1:  # no second table sends packets to a queueing discipline
         return Effect.counted(holds, packets, "packet")
-    holds = holds and bool(shaping.left(mark))
+    holds = holds and bool(shaping.describe_leftovers(mark))
     if "rate" in how:
-        return Effect.counted(holds, min(packets, shaping.throttled(mark)), "packet")
+        return Effect.counted(holds, min(packets, shaping.count_throttled(mark)), "packet")
     share = how.get("duplicate", how.get("reorder", how.get("corrupt", 1.0)))  # netem does not count these
     return Effect.counted(holds, int(packets * share), "packet", estimated=share < 1)
 
@@ -263,26 +281,26 @@ def _own_port(node: Node) -> int:
     return node.own_endpoint[1]
 
 
-def _refuse_lifelines(captured: Captured) -> None:
+def _refuse_vital_ports(captured: Captured) -> None:
     """Raises Refused where the node's port keeps this host or chaosboard reachable: it is never cut."""
     meant = {captured["port"], *captured["ports"]}
     if captured["shared"] and (both := sorted(meant & set(captured["spared"]))):
         raise Refused(
-            _lifeline(f"Port {both[0]}, at which {captured['name']} is reached,"),
+            _vital_port_message(f"Port {both[0]}, at which {captured['name']} is reached,"),
             "Check the address of the node.",
         )
     own = [(a, p) for a, p in captured["endpoints"] if a in captured["mine"] and p in meant]
     if any(a in captured["mine"] and p in meant for a, p in captured["names"]):
-        raise Refused(_lifeline(f"{captured['name']} is the name server of this host, which"))
+        raise Refused(_vital_port_message(f"{captured['name']} is the name server of this host, which"))
     if own:
         raise Refused(f"Can't block {captured['name']}: chaosboard uses its port {own[0][1]}.")
 
 
-def _lifeline(what: str) -> str:
+def _vital_port_message(what: str) -> str:
     return f"{what} keeps this host or chaosboard reachable, so chaosboard won't inject faults into it."
 
 
-def _may_be(port: int, captured: Captured, between: str) -> bool:
+def _can_port_match(port: int, captured: Captured, between: str) -> bool:
     """Whether a cut of the port can hit packets: the node or a peer has it, or peers are on other hosts."""
     if port in (*captured["bound"], captured["port"]):
         return True
@@ -290,11 +308,11 @@ def _may_be(port: int, captured: Captured, between: str) -> bool:
     return between != "clients" and (bound is None or port in (*bound, *captured["theirs"]))
 
 
-def _bound(families: Iterable[list[int]]) -> list[int]:
-    return sorted({port for pids in families for port in networks.bound(pids, pids[0])})
+def _bound_ports(families: Iterable[list[int]]) -> list[int]:
+    return sorted({port for pids in families for port in networks.bound_ports(pids, pids[0])})
 
 
-def _drop(mark: str) -> None:
+def _remove_rules_and_shaping(mark: str) -> None:
     nft.drop(mark)
     shaping.drop(mark)
 
@@ -307,7 +325,7 @@ def _is_shapeable(captured: Captured) -> bool:
     return bool(entry) and networks.inside(entry, shaping.is_free)
 
 
-def _refuse_shape(captured: Captured, how: PacketDisturbance) -> None:
+def _check_can_shape(captured: Captured, how: PacketDisturbance) -> None:
     """Raises Refused where traffic control would inject another fault than the packet queue does."""
     name = captured["name"]
     if captured["shared"]:
@@ -332,33 +350,32 @@ def _refuse_shape(captured: Captured, how: PacketDisturbance) -> None:
         raise Refused("This kernel can't shape the traffic of a node.", _NO_QUEUE)
 
 
-def _pids_or_none(peer: Node) -> list[int]:
-    """As `pids_of`; empty where the node is on another host, or down."""
+def _local_pids_or_empty(peer: Node) -> list[int]:
     try:
         return pids_of(peer)
     except EngineError:
         return []
 
 
-def _within(pids: list[int], namespace: int) -> bool:
+def _is_in_namespace(pids: list[int], namespace: int) -> bool:
     try:
-        return bool(pids) and networks.number(pids[0]) == namespace
+        return bool(pids) and networks.namespace_inode(pids[0]) == namespace
     except EngineError:
         return False
 
 
-def _is_apart(peer: Node, theirs: list[int], own: list[int]) -> bool:
+def _has_own_processes(peer: Node, theirs: list[int], own: list[int]) -> bool:
     """Whether the peer has other processes of this host than the node, now or when it is back."""
     return theirs[0] != own[0] if theirs else peer.control in ("process", "systemd")
 
 
 def _is_local(peer: Node, pids: list[int], namespace: int) -> bool:
     """Whether the peer's processes can be seen in that network, now or when it is back."""
-    return _within(pids, namespace) if pids else peer.control in ("process", "systemd")
+    return _is_in_namespace(pids, namespace) if pids else peer.control in ("process", "systemd")
 
 
-def _by_connection(captured: Captured, how: PacketDisturbance) -> bool:
-    """A node that is cut off from all others must not call its peers either, which its own ports can't prevent."""
+def _must_block_by_connection(captured: Captured, how: PacketDisturbance) -> bool:
+    """Returns whether nodes share an address, so that port rules can't stop this one from calling its peers."""
     between = how.get("between", "peers")
     has_peers = between == "peers" or (between == "all" and "ports" not in how)
     return "members" in captured and bool(how.get("cut")) and has_peers
@@ -371,45 +388,45 @@ def _closed_to_all(captured: Captured, how: PacketDisturbance) -> list[tuple[str
 
 
 def _own_ports(captured: Captured, how: PacketDisturbance) -> list[int]:
-    """A partition includes the manager's ports, at which the other members ask whether the leader is still there."""
+    """Returns the node's ports. A partition adds those of its manager, where peers check on the leader."""
     return sorted({*captured["ports"], *(captured.get("manager_ports", ()) if how.get("cut") else ())})
 
 
-def _addresses(peer: Node, pids: list[int], shared: int) -> list[str]:
+def _source_addresses(peer: Node, pids: list[int], shared: int) -> list[str]:
     """The addresses from which the peer sends: all of its own network namespace, else that of its address."""
     with contextlib.suppress(EngineError):  # the peer has just ended: use its address
-        if pids and networks.number(pids[0]) not in (networks.number(), shared):
-            return networks.addresses(f"/proc/{pids[0]}/ns/net") or resolved(peer)
-    return resolved(peer)
+        if pids and networks.namespace_inode(pids[0]) not in (networks.namespace_inode(), shared):
+            return networks.addresses(f"/proc/{pids[0]}/ns/net") or resolve_node_ips(peer)
+    return resolve_node_ips(peer)
 
 
-def _alike(own: list[str], peers: dict[str, list[str]]) -> list[str]:
+def _ambiguous_addresses(own: list[str], peers: dict[str, list[str]]) -> list[str]:
     """Addresses of peers that the node has too, or that every process of the host may send from (loopback)."""
     addresses = {a for theirs in peers.values() for a in theirs}
     return sorted(a for a in addresses if a in own or ipaddress.ip_address(a).is_loopback)
 
 
-def _sharing(name: str, alike: list[str]) -> str:
+def _shared_network_message(name: str, alike: list[str]) -> str:
     return (
         f"{name} and its peers share the network of one host, at {join(alike)}. "
         "This fault needs a network for each node, as in containers."
     )
 
 
-def _served(captured: Captured) -> tuple[int, ...]:
-    """The port of the node's address; all its ports where that is one that the container's engine has published."""
+def _serving_ports(captured: Captured) -> tuple[int, ...]:
+    """Returns the port of the node's address, or all its ports if that is a published container port."""
     port, bound = captured["port"], captured["bound"]
     return (port,) if port in bound or not bound else tuple(bound)
 
 
 def _client_ports(captured: Captured, how: PacketDisturbance) -> tuple[int, ...]:
-    """A partition leaves clients no other way in, such as a second port or the proxy of a service mesh."""
+    """Returns the ports that clients use. A partition adds all others, such as a mesh proxy's."""
     others = captured.get("listening", ()) if how.get("cut") else ()
-    return tuple(sorted({*_served(captured), *others}))
+    return tuple(sorted({*_serving_ports(captured), *others}))
 
 
-def _place(captured: Captured, how: PacketDisturbance) -> Place:
-    """Whose packets to disturb. Raises Refused where those of node, peers and clients look the same."""
+def _select_packets(captured: Captured, how: PacketDisturbance) -> Place:
+    """Returns the addresses and ports that the rules match. Raises Refused if peers and clients look alike."""
     electors = {elector["host"] for elector in captured.get("electors", ()) if "host" in elector}
     enclosed = captured.get("enclosure")
     theirs = enclosed["addresses"] if enclosed else sorted(electors.union(*captured["peers"].values()))
@@ -426,7 +443,7 @@ def _place(captured: Captured, how: PacketDisturbance) -> Place:
             peers=tuple(theirs),
             own=tuple(captured["mine"]),
             ports=meant + tuple(proxy for port, proxy in captured.get("redirected", ()) if port in meant),
-            forwarded=(asked or _served(captured)) if reaches_clients else (),
+            forwarded=(asked or _serving_ports(captured)) if reaches_clients else (),
             spared=spared,
             shared=False,
             endpoints=endpoints,
@@ -434,12 +451,12 @@ def _place(captured: Captured, how: PacketDisturbance) -> Place:
             coordinators=coordinators,
             reserved=(captured["status_port"], captured["kubelet"]) if "kubelet" in captured else None,
         )
-    if _by_connection(captured, how) and (
+    if _must_block_by_connection(captured, how) and (
         (watched := peer_connections.watched_ports(captured, how)) or enclosed
     ):
         return Place(peers=(), own=(), ports=tuple(watched), spared=spared, shared=True, endpoints=endpoints)
     between, own = how.get("between", "peers"), captured["mine"]
-    alike = _alike(own, captured["peers"])
+    alike = _ambiguous_addresses(own, captured["peers"])
     if alike and between == "peers":
         raise Refused(captured["alike"])
     ports = [captured["port"]] if between == "clients" else _own_ports(captured, how)

@@ -59,11 +59,11 @@ class Lab(Process):
         return super()._start(captured, {**how, "argv": list(argv), "program": "", "uid": None})
 
     def capture(self, node: Node) -> Captured:
-        """Nothing to refuse: the lab keeps the network of the node when its last process ends."""
+        """Records the process and its place in the lab, which keeps the node's network when it exits."""
         return {**super().capture(node), "seat": self._seat(node), "network": 0}
 
     def _seat(self, node: Node) -> str:
-        """The place of `node` in the lab; raises Refused where it has none."""
+        """Returns the name of the node's place in the lab's network. Raises Refused if it has none."""
         record = self._record()
         host = node.host or self.at
         if seat := record.seat_at(host):
@@ -73,7 +73,9 @@ class Lab(Process):
     # Capabilities: packets, shaping
 
     def capture_packets(self, node: Node, peers: Sequence[Node]) -> Captured:
-        """Raises Refused where a node is not in the lab, Unreachable where the lab is not up."""
+        """Records the switch and the places of the node and its peers. Raises Refused if one is outside the lab,
+        Unreachable if the lab is down.
+        """
         record, seat = self._record(), self._seat(node)
         if seat == CLIENTS:
             raise Refused(
@@ -89,6 +91,7 @@ class Lab(Process):
         }
 
     def with_coordinators(self, node: Node, captured: Captured) -> Captured:
+        """Adds the lab's nodes that run this node's coordinator, such as etcd, to the peers to cut off."""
         record, pids = self._record(), pids_of(node)
         of_manager = node_managers.capture(pids)
         seats = {record.seat_at(split_address(address)[0]) for address in of_manager["coordinators"]}
@@ -107,7 +110,7 @@ class Lab(Process):
             what.get("behind") == shaping.REORDER_DELAY
         ):  # the switch of an older release does not know the key
             del what["behind"]
-        self._ask(
+        self._call_switch(
             captured,
             {
                 "do": "disturb",
@@ -115,7 +118,7 @@ class Lab(Process):
                 "node": captured["node"],
                 "until": until,
                 "how": what,
-                "others": _others(captured, between),
+                "others": _affected_seats(captured, between),
                 "direction": direction,
             },
         )
@@ -124,35 +127,36 @@ class Lab(Process):
         return "lab switch"
 
     def packet_effect(self, captured: Captured, mark: str, how: PacketDisturbance) -> Effect:
-        answer = self._ask(captured, {"do": "read"})
+        answer = self._call_switch(captured, {"do": "read"})
         if mark not in answer["marks"]:
             return Effect(False)
         return Effect.counted(True, answer["hits"][mark], "packet") if "hits" in answer else Effect(None)
 
     def undisturb_packets(self, captured: Captured, mark: str) -> None:
         try:
-            self._ask(captured, {"do": "clear", "mark": mark})
+            self._call_switch(captured, {"do": "clear", "mark": mark})
         except Unreachable:
             return  # the disturbance lives in the switch and died with it
 
     def undisturbed(self, captured: Captured, mark: str) -> ReadBack:
+        """Verifies that the lab's switch no longer applies the fault."""
         if processes.status(captured["keeper"]) == "gone":
             return ReadBack(True, f"the lab {self.lab} is gone, and its network with it")
         try:
-            lanes = self._ask(captured, {"do": "read"})["marks"].get(mark, [])
+            lanes = self._call_switch(captured, {"do": "read"})["marks"].get(mark, [])
         except Unreachable as error:
             return ReadBack(None, str(error))
         if lanes:
             return ReadBack(False, f"{len(lanes)} links between nodes of the lab still have the fault")
         return ReadBack(True, f"the fault is gone from the switch of the lab {self.lab}")
 
-    def _ask(self, captured: Captured, message: switch.Order) -> switch.Answer:
+    def _call_switch(self, captured: Captured, message: switch.Order) -> switch.Answer:
         from pathlib import Path
 
         return switch.call(Path(captured["switch"]), message)
 
 
-def _others(captured: Captured, between: str) -> list[str]:
+def _affected_seats(captured: Captured, between: str) -> list[str]:
     """The other places of the lab whose packets are disturbed: peers, clients or both."""
     if between == "peers":
         return list(captured["peers"])

@@ -56,7 +56,7 @@ class Link(Driver):
         return f"the link {node.address} → {node.upstream}"
 
     def prepare(self, node: Node) -> bool:
-        """Opens the link; False where it was open already."""
+        """Makes the link proxy forward the node's address. Returns False if it already did."""
         if why := self.why_not_inject(node):
             raise Refused(why)
         proxy.ensure(state.root())
@@ -101,6 +101,7 @@ class Link(Driver):
             return  # the disturbance lives in the proxy and died with it
 
     def cleared(self, node: Node, mark: str) -> ReadBack:
+        """Verifies that the link proxy no longer applies the fault."""
         try:
             marks = proxy.call(state.root(), {"do": "read", "listen": node.address})["marks"]
         except proxy.Gone:

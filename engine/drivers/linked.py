@@ -48,26 +48,26 @@ class Linked(Process):
             split_address(upstream)
 
     def _doors(self) -> Iterator[tuple[str, str]]:
-        """(address of the link proxy, address of the node) of each door."""
+        """Yields (proxy address, node address) for each link through which peers reach the node."""
         for door in re.sub(rf"\s*{ARROW}\s*", ARROW, " ".join(self.doors)).replace(",", " ").split():
             listen, _, upstream = door.partition(ARROW)
             yield listen, upstream
 
-    def listens(self) -> list[str]:
+    def proxy_addresses(self) -> list[str]:
         return [listen for listen, _ in self._doors()]
 
     def _why_not_node(self, node: Node, pid: int) -> str:
-        """As in Process, for the address behind the door: at the door itself, the link proxy listens."""
+        """Returns why the process does not serve the node's real address behind the link proxy, or ""."""
         behind = dict(self._doors()).get(node.own_address)
         return super()._why_not_node(replace(node, upstream=behind) if behind else node, pid)
 
     def known_at(self) -> list[str]:
-        return self.listens()
+        return self.proxy_addresses()
 
     def members(self, node: Node) -> list[str | int]:
-        """How the link proxy finds the processes of the node, also after a restart."""
+        """Returns the pid files or pids by which the link proxy recognizes the node's processes."""
         if self.pid_file or self.command:
-            return [str(self._file()), *self.companions]
+            return [str(self._pid_file_path()), *self.companions]
         return [self.find(node), *self.companions]
 
     def why_not_disturb(self, node: Node, how: LinkDisturbance) -> str:
@@ -78,29 +78,31 @@ class Linked(Process):
         return not Link().why_not_disturb(Node("", ""), how)  # as for any node that is reached by TCP
 
     def prepare(self, node: Node) -> bool:
-        """Opens the doors; True where that started the node or opened a door."""
+        """Starts the node and opens its proxy links, if needed. Returns whether it did either."""
         started = super().prepare(node)
         for listen, upstream in self._doors():
             started |= Link().prepare(Node(node.name, listen, upstream))
         return started
 
     def release(self, node: Node) -> None:
-        for listen in self.listens():
+        for listen in self.proxy_addresses():
             Link().release(Node(node.name, listen))
         super().release(node)
 
     # Capabilities: packets, shaping
 
     def capture_packets(self, node: Node, peers: Sequence[Node]) -> Captured:
-        """Raises Refused where connections of the nodes cannot be told apart, Unreachable where a node is down."""
+        """Records the links and processes of the node and its peers. Raises Refused if their connections look alike,
+        Unreachable if one is down.
+        """
         self.prepare(node)
-        own = list(self.listens())
+        own = list(self.proxy_addresses())
         if node.upstream and node.address not in own:
             own.append(node.address)
         captured: Captured = {
             "name": node.name,
             "own": own,
-            "doors": self.listens(),
+            "doors": self.proxy_addresses(),
             "peers": {},
             "members": {node.name: self.members(node)},
         }
@@ -112,16 +114,16 @@ class Linked(Process):
                     "Give it the linked driver too.",
                 )
             driver.prepare(peer)
-            captured["peers"][peer.name] = driver.listens()
+            captured["peers"][peer.name] = driver.proxy_addresses()
             captured["members"][peer.name] = driver.members(peer)
-        captured["followed"] = {each.name: _followed(each) for each in (node, *peers)}
+        captured["followed"] = {each.name: _capture_processes(each) for each in (node, *peers)}
         for name, followed in captured["followed"].items():
             captured["members"][name] += [manager["pid"] for manager in followed["manager"]]
-        self._tell_apart(captured)
+        self._register_members(captured)
         return captured
 
     def with_coordinators(self, node: Node, captured: Captured) -> Captured:
-        """Sentinels are cut off as `companions` of the peers. Patroni's calls to etcd pass no door of a node."""
+        """Raises Refused if the node uses a coordinator such as etcd, whose traffic bypasses the proxy."""
         if found := node_managers.coordinators(pids_of(node)):
             raise Refused(
                 f"The `linked` driver can't cut {node.name} off from the coordinator at {join(found)}.",
@@ -129,17 +131,21 @@ class Linked(Process):
             )
         return captured
 
-    def _tell_apart(self, captured: Captured) -> None:
-        for listen in (*captured["doors"], *_theirs(captured)):
+    def _register_members(self, captured: Captured) -> None:
+        for listen in (*captured["doors"], *_peer_links(captured)):
             proxy.call(state.root(), {"do": "tell_apart", "listen": listen, "members": captured["members"]})
 
     def mechanism_for(self, how: PacketDisturbance) -> str:
         return LINK_PROXY
 
     def disturb_packets(self, captured: Captured, mark: str, how: PacketDisturbance, until: float) -> None:
-        between, way, what = how.get("between", "peers"), how.get("direction", "both"), _on_links(how)
-        self._tell_apart(captured)  # a restarted proxy has forgotten the members
-        for listen, openers in _openers(captured, between).items():
+        between, way, what = (
+            how.get("between", "peers"),
+            how.get("direction", "both"),
+            _to_link_disturbance(how),
+        )
+        self._register_members(captured)  # a restarted proxy has forgotten the members
+        for listen, openers in _affected_callers(captured, between).items():
             turned = way if listen in captured["own"] else _TURNED[way]
             order: proxy.Order = {
                 "do": "disturb",
@@ -153,20 +159,21 @@ class Linked(Process):
             proxy.call(state.root(), order)
 
     def packet_effect(self, captured: Captured, mark: str, how: PacketDisturbance) -> Effect:
-        links = (Node(captured["name"], listen) for listen in (*captured["own"], *_theirs(captured)))
+        links = (Node(captured["name"], listen) for listen in (*captured["own"], *_peer_links(captured)))
         effects = [Link().link_effect(link, mark) for link in links]
         if any(effect.holds is None for effect in effects):
             return Effect(None)
         return Effect.total(effects) or Effect(False)
 
     def undisturb_packets(self, captured: Captured, mark: str) -> None:
-        for listen in (*captured["own"], *_theirs(captured)):
+        for listen in (*captured["own"], *_peer_links(captured)):
             with suppress(EngineError):  # the link or the proxy is gone; `undisturbed` tells what is left
                 proxy.call(state.root(), {"do": "clear", "listen": listen, "mark": mark})
 
     def undisturbed(self, captured: Captured, mark: str) -> ReadBack:
+        """Verifies that no proxy link of the node or its peers still has the fault."""
         left = []
-        for listen in (*captured["own"], *_theirs(captured)):
+        for listen in (*captured["own"], *_peer_links(captured)):
             try:
                 answer = proxy.call(state.root(), {"do": "read", "listen": listen})
             except proxy.Gone:
@@ -182,25 +189,25 @@ class Linked(Process):
         return ReadBack(True, f"the fault is gone from the links of {captured['name']} and its peers")
 
 
-def _followed(node: Node) -> Json:
+def _capture_processes(node: Node) -> Json:
     with suppress(EngineError):  # the node is down
         return followed_node.capture(node, pids_of(node))
     return followed_node.capture(node, [])
 
 
-def _on_links(how: PacketDisturbance) -> LinkDisturbance:
-    """The same for the link proxy, which calls a latency a delay, without saying whose traffic is meant."""
+def _to_link_disturbance(how: PacketDisturbance) -> LinkDisturbance:
+    """Converts a packet fault's settings for the link proxy, without `between` and `direction`."""
     names = {"latency": "delay"}
     what = {names.get(key, key): value for key, value in how.items() if key not in ("between", "direction")}
     return cast("LinkDisturbance", what)
 
 
-def _theirs(captured: Captured) -> list[str]:
+def _peer_links(captured: Captured) -> list[str]:
     return [listen for doors in captured["peers"].values() for listen in doors]
 
 
-def _openers(captured: Captured, between: str) -> dict[str, list[str] | None]:
-    """By link, the names of those whose connections are disturbed; None means everybody."""
+def _affected_callers(captured: Captured, between: str) -> dict[str, list[str] | None]:
+    """Maps each link to the callers whose connections get the fault. None means all callers."""
     name, peers, doors = captured["name"], list(captured["peers"]), captured["doors"]
     at_doors = {"peers": peers, "clients": [CLIENTS], "all": [*peers, CLIENTS]}.get(between)
     if at_doors is None:
@@ -209,5 +216,5 @@ def _openers(captured: Captured, between: str) -> dict[str, list[str] | None]:
     if between != "peers":
         openers |= {listen: None for listen in captured["own"] if listen not in doors}
     if between != "clients":
-        openers |= {listen: [name] for listen in _theirs(captured)}
+        openers |= {listen: [name] for listen in _peer_links(captured)}
     return openers

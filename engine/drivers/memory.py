@@ -1,4 +1,4 @@
-"""Simulated nodes: test double, demo and leash in one. Their state is a file, so any process heals them."""
+"""Simulated nodes for tests and demos. Their state is a file, so any process can roll them back."""
 
 import fcntl
 import json

@@ -12,7 +12,7 @@ from engine.drivers import Driver, control, driver_for
 from engine.drivers.local.calls_in_kernel import InKernel, why_no_kernel
 from engine.drivers.local.node_pids import callers_of, pids_of
 from engine.drivers.shared.calls_on_links import OnLinks
-from engine.drivers.shared.calls_under_exec import UnderExec, place_of
+from engine.drivers.shared.calls_under_exec import UnderExec, find_relay
 from engine.errors import EngineError, Fix, Refused, Unreachable
 from engine.formats.json_object import Json
 from engine.host.network import networks, nft, packet_queue, seccomp
@@ -32,16 +32,16 @@ class Way(Protocol):
     def capture(
         self, node: Node, pids: list[int], to: Destination, hows: Sequence[LinkDisturbance]
     ) -> Captured | None:
-        """None where the calls don't pass this way. Raises Refused where they do, but can't be disturbed."""
+        """Records how to reach the calls, or returns None if they don't pass this way. May raise Refused."""
 
     def begin(self, captured: Captured, mark: str) -> str:
         """Puts in place what takes the orders. Returns what the node notices of that, or ""."""
 
     def act(self, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
-        """The work of the actor, if `begin` starts one."""
+        """Intercepts the calls while `alive()`. It runs in the actor, if `begin` starts one."""
 
     def order(self, node: Node, captured: Captured, mark: str, order: proxy.Order) -> list[proxy.Answer]:
-        """The answer of each place. Raises as `engine.proxy.call`."""
+        """Sends an order to each place where the calls pass, and returns the answers. Raises as `proxy.call`."""
 
     def end(self, captured: Captured, mark: str) -> None:
         """Removes what `begin` has put in place. Idempotent."""
@@ -71,13 +71,15 @@ class Outgoing(Driver):
         return f"the calls of {what}" if own and (what := own.victim(node)) else ""
 
     def capture_calls(self, node: Node, to: Destination, hows: Sequence[LinkDisturbance]) -> Captured:
-        """Raises Refused where no way leads to the calls, Unreachable where the node does not run."""
+        """Records the first way that reaches the calls. Raises Refused without one, Unreachable if the node is down."""
         pids = callers_of(node, to.addresses)
         for name, way in WAYS.items():
             if (captured := way.capture(node, pids, to, hows)) is not None:
                 return {**captured, "way": name, "name": node.name, "to": to.name}
         problem = f"Can't reach the calls from {node.name} to {to.name}"
-        takes_exec = node.control in ("process", "systemd", "linked") and not networks.elsewhere(pids[0])
+        takes_exec = node.control in ("process", "systemd", "linked") and not networks.is_in_other_network(
+            pids[0]
+        )
         needs_kernel = any(how.keys() & {"answer", "fail_lookups", "duplicate", "reorder"} for how in hows)
         lacks_only_package = (
             not networks.why_not_change() and nft.why_not_available()
@@ -92,7 +94,7 @@ class Outgoing(Driver):
         raise Refused(f"{problem}. {of_host.message}", of_host.remedy, fix=of_host.fix)
 
     def ways_here(self) -> dict[str, str]:
-        """The nodes whose calls can be reached, each with why not on this host, or ""."""
+        """Maps each class of nodes to why this host can't reach their calls, or to "" if it can."""
         return {
             "Any process, unit, container or pod, unchanged": why_no_kernel(),
             f"Processes that `{ENGINE} exec -- COMMAND` has started": seccomp.why_not_available(),
@@ -108,11 +110,11 @@ class Outgoing(Driver):
     def disturb_calls(
         self, node: Node, captured: Captured, mark: str, how: LinkDisturbance, until: float
     ) -> None:
-        _order(node, captured, mark, {"do": "disturb", "how": how, "until": until})
+        _send_order(node, captured, mark, {"do": "disturb", "how": how, "until": until})
 
     def calls_effect(self, node: Node, captured: Captured, mark: str) -> Effect:
         try:
-            answers = _order(node, captured, mark, {"do": "read", "count": True})
+            answers = _send_order(node, captured, mark, {"do": "read", "count": True})
         except proxy.Gone:  # the kernel's actor ends with its rules, but a relay ends with its node
             return Effect(False, interrupted=captured["way"] == "kernel")
         except EngineError as error:
@@ -135,12 +137,12 @@ class Outgoing(Driver):
         return LINK_PROXY if needs_proxy(how) else PACKET_QUEUE
 
     def why_not_decrypted(self, node: Node, to: Destination) -> str:
-        """What allows faults to read the node's HTTPS calls to `to`; "" if they may. Raises Unreachable."""
+        """Returns how to let faults read the node's HTTPS calls, or "" if they can. Raises Unreachable."""
         host = next((a for a in to.addresses if not a[0].isdecimal()), to.addresses[0]).removesuffix(":443")
-        if place := place_of(callers_of(node, to.addresses)):
+        if place := find_relay(callers_of(node, to.addresses)):
             trusted = relays.call(place["relay"]["pid"], {"do": "read", "trust": True}).get("trusted", [])
         else:
-            trusted = grant.current if (grant := trust.stored()) else []
+            trusted = grant.current if (grant := trust.stored_grant()) else []
         if trust.covers(trusted, to.addresses):
             return ""
         if place or node.control in ("process", "systemd", "linked"):
@@ -148,25 +150,26 @@ class Outgoing(Driver):
         return f"Run `{ENGINE} trust {host}`, and restart {node.name} with the variables that it prints."
 
     def measure_calls(self, node: Node, captured: Captured, mark: str) -> list[Json]:
-        answers = _order(node, captured, mark, {"do": "read", "calls": True})
+        answers = _send_order(node, captured, mark, {"do": "read", "calls": True})
         return [dict(calls) for answer in answers if isinstance(calls := answer.get("calls"), dict)]
 
     def trace_calls(self, node: Node, captured: Captured, mark: str, order: Json) -> list[Json]:
         """Passes a `TraceOrder` to the fault `mark`. Returns the exchanges that it asks for."""
-        answers = _order(node, captured, mark, {"do": "read", "trace": order})
+        answers = _send_order(node, captured, mark, {"do": "read", "trace": order})
         return [dict(exchange) for answer in answers for exchange in answer.get("exchanges", ())]
 
     def end_calls(self, node: Node, captured: Captured, mark: str) -> None:
         with suppress(EngineError):  # `calls_ended` tells what is left
-            _order(node, captured, mark, {"do": "clear"})
+            _send_order(node, captured, mark, {"do": "clear"})
         WAYS[captured["way"]].end(captured, mark)
 
     def calls_ended(self, node: Node, captured: Captured, mark: str) -> ReadBack:
+        """Verifies that the fault no longer affects the node's calls."""
         calls = f"calls from {captured['name']} to {captured['to']}"
         if left := WAYS[captured["way"]].left(captured, mark):
             return ReadBack(False, f"{calls} still pass {left}")
         try:
-            answers = _order(node, captured, mark, {"do": "read"})
+            answers = _send_order(node, captured, mark, {"do": "read"})
         except proxy.Gone:
             answers = []
         except Unreachable as error:
@@ -185,12 +188,12 @@ def way_of(node: Node) -> str:
     except EngineError:
         return ""
     try:
-        if place_of(pids_of(node)):
+        if find_relay(pids_of(node)):
             return "exec"
     except EngineError:
         return "down"
     return "link" if why_no_kernel() else "kernel"
 
 
-def _order(node: Node, captured: Captured, mark: str, order: proxy.Order) -> list[proxy.Answer]:
+def _send_order(node: Node, captured: Captured, mark: str, order: proxy.Order) -> list[proxy.Answer]:
     return WAYS[captured["way"]].order(node, captured, mark, {**order, "mark": mark})

@@ -74,7 +74,7 @@ class Pod(Driver):
 
     def groups(self, captured: Captured) -> list[str]:
         (main, *_) = self.family(captured)
-        groups = (hierarchies.place(main["pid"], name) for name in cgroups.OF_CONTAINERS)
+        groups = (hierarchies.group_directory(main["pid"], name) for name in cgroups.OF_CONTAINERS)
         if not (seen := sorted({str(group) for group in groups if group})):
             raise Refused(
                 f"The control groups of pod {self.pod} can't be seen.",
@@ -103,9 +103,10 @@ class Pod(Driver):
             )
 
     def unpause(self, captured: Captured) -> None:
-        """The kernel has let the processes go on when the actor ended."""
+        """Does nothing: the kernel resumed the processes when the actor ended."""
 
     def unpaused(self, captured: Captured) -> ReadBack:
+        """Verifies that the container is no longer held stopped."""
         if suspension.is_held(captured["main"]):
             return ReadBack(False, f"the container in pod {self.pod} is stopped")
         if processes.status(captured["main"]) == "gone":
@@ -122,20 +123,20 @@ class Pod(Driver):
         self.pause(captured)
 
     def let_restart(self, captured: Captured) -> None:
-        """The kernel has killed the container when the actor ended."""
+        """Does nothing: the kernel killed the container when the actor ended."""
 
     def start(self, node: Node, captured: Captured) -> None:
-        """The kubelet starts the container."""
+        """Does nothing: the kubelet starts the container."""
 
     def works(self, node: Node, captured: Captured) -> ReadBack:
-        """Only the API server knows when the pod is ready again, so the run's own host waits for that."""
+        """Verifies only that the container is released. The run's own host waits for the pod to be ready."""
         return self.unpaused(captured)
 
     def _main(self) -> int:
-        """The first process of the container. Raises Unreachable where it does not run here."""
+        """Returns the pid of the container's first process. Raises Unreachable if it does not run here."""
         if why := why_not_namespace(self.namespace):
             raise Refused(why)
-        for id in self._ids():
+        for id in self._candidate_container_ids():
             started: dict[int, int] = {}
             for pid in pids_in(id):
                 with suppress(Unreachable):  # the process of a probe may just have ended
@@ -147,8 +148,8 @@ class Pod(Driver):
             "Check whether the pod moved to another Kubernetes node.",
         )
 
-    def _ids(self) -> list[str]:
-        """Of the containers that may be meant, also of those that have ended."""
+    def _candidate_container_ids(self) -> list[str]:
+        """Returns the ids of the pod's containers that may be the target, including ended ones."""
         if id := os.environ.get(state.CONTAINER):
             return [id]
         if not LINKS.is_dir():
@@ -167,7 +168,7 @@ def pids_in(id: str) -> list[int]:
 
 
 def _is_inside(pid: int, id: str) -> bool:
-    """CRI-O starts a monitor before the container, in a group `crio-conmon-ID`: that is not inside."""
+    """Returns whether the process runs in the container. CRI-O's monitor `conmon` does not count."""
     try:
         groups = Path(f"/proc/{pid}/cgroup").read_text()
     except OSError:

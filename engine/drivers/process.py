@@ -105,7 +105,7 @@ class Process(RestartableProcess):
 
     def life(self, node: Node, before: str) -> Life | None:
         try:
-            process = self._living(node)
+            process = self._find_even_if_port_closed(node)
         except Unreachable:
             return Life("")
         age = (processes.ticks() - process["started"]) / processes.TICKS_PER_SECOND
@@ -136,7 +136,7 @@ class Process(RestartableProcess):
             folder.mkdir(parents=True, exist_ok=True)
             environ = {name: os.environ[name] for name in INHERITED if name in os.environ}
             environ[state.OWNER] = str(state.root())
-            log = self._file().with_suffix(".log")
+            log = self._pid_file_path().with_suffix(".log")
             log.parent.mkdir(parents=True, exist_ok=True)
             log.touch(mode=0o600)
             how: respawn.Launch = {
@@ -146,13 +146,13 @@ class Process(RestartableProcess):
                 "output": str(log),
             }
             started = respawn.start(how)
-            state.write_quickly(self._file(), f"{started['pid']}\n")
+            state.write_quickly(self._pid_file_path(), f"{started['pid']}\n")
             return True
 
     def release(self, node: Node) -> None:
         """Ends what `prepare` started, and leaves none of its output unmasked."""
         if self.command:
-            output = self._file().with_suffix(".log")
+            output = self._pid_file_path().with_suffix(".log")
             try:
                 self.stop(self.capture(node), grace=5.0)
             except Unreachable:
@@ -173,7 +173,7 @@ class Process(RestartableProcess):
         return list(captured["family"])
 
     def capture(self, node: Node) -> Captured:
-        """Raises Refused for a process that must not be hurt, Unreachable where there is none."""
+        """Records the process tree and how to restart it. Raises Refused if it is protected, Unreachable if down."""
         pid = self.find(node)
         if why := processes.why_not_inject(pid) or self._why_not_node(node, pid):
             raise Refused(why)
@@ -192,8 +192,10 @@ class Process(RestartableProcess):
             "why_not_restart": why or along.get("why_not_restart", ""),
             "why_not_stay_down": manager.why_not_stay_down() if manager else "",
             "manager": managers.dump(manager),
-            "network": networks.home(pid),
-            "network_cookie": networks.read_cookie(f"/proc/{pid}/ns/net") if networks.elsewhere(pid) else 0,
+            "network": networks.inode_or_zero(pid),
+            "network_cookie": networks.read_cookie(f"/proc/{pid}/ns/net")
+            if networks.is_in_other_network(pid)
+            else 0,
             "place": successors.capture(family),
             "unit": unit,
             "supervisord": None if launch or manager else supervisord.find(pid),
@@ -203,17 +205,22 @@ class Process(RestartableProcess):
             "may_answer_when_down": victim_check.is_one_of_several(
                 node, pid, manager.listeners() if manager else ()
             ),
-            "pid_file_patience": pid_files.patience(self._file(), family[0]) if self.pid_file else 0.0,
+            "pid_file_patience": pid_files.patience(self._pid_file_path(), family[0])
+            if self.pid_file
+            else 0.0,
         }
 
     @host_snapshot.once
     def may_restart_unhealthy(self, node: Node) -> bool:
-        """A program that has started both chaosboard and the node is a test or a terminal."""
+        """Returns whether the process has a supervisor. One that also started chaosboard is a test or terminal."""
         supervisor = successors.supervisor_of(successors.capture([identity(self.find(node))]))
         return supervisor > 0 and supervisor not in processes.ancestors(os.getpid())
 
     def capture_followers(self, node: Node, peers: Sequence[Node], captured: Captured) -> Captured:
-        if "unit" not in captured or managers.of(captured):  # a fault may capture less, and leave it running
+        """Records who may take over as leader while the process is down, and how it then rejoins."""
+        if "unit" not in captured or managers.from_captured(
+            captured
+        ):  # a fault may capture less, and leave it running
             return {}
         pid = captured["family"][0]["pid"]
         followers = former_leaders.capture(node, peers, pid)
@@ -223,35 +230,37 @@ class Process(RestartableProcess):
         return followers | others | self._capture_rejoining(node, peers, captured)
 
     def _capture_rejoining(self, node: Node, peers: Sequence[Node], captured: Captured) -> Captured:
+        """Checks that the node's start settings let it rejoin its cluster, and records needed changes."""
         how = captured["how"]
         if captured["unit"][1]:
             rejoining.check(node, peers, "unit", partial(start_settings.of_unit, *captured["unit"]))
         elif how and (self.restart_command or supervisord.find(captured["family"][0]["pid"])):
             starter = "restart_command" if self.restart_command else "program in supervisord"
-            rejoining.check(node, peers, starter, partial(start_settings.of_launch, how))
+            rejoining.check(node, peers, starter, partial(start_settings.launch_settings, how))
         elif how:
             return rejoining.capture(node, peers, how)
         return {}
 
     def pause(self, captured: Captured) -> None:
-        """Also stops the children that were forked since the capture, such as the backend of a new connection.
+        """Sends SIGSTOP to the process tree, including children that were forked since the capture.
 
         The oldest children stop last. They replicate what the younger ones acknowledge until those have stopped.
         """
         family = running = captured["family"]
         processes.send(family[0], signals.SIGSTOP)
-        family += [process for process in processes.grown(family) if process not in family]
+        family += [process for process in processes.current_family(family) if process not in family]
         while running:
             for process in sorted(running, key=lambda each: each["started"], reverse=True):
                 processes.send(process, signals.SIGSTOP)
-            running = [process for process in processes.grown(family) if process not in family]
+            running = [process for process in processes.current_family(family) if process not in family]
             family += running  # the record then names them, in case their parent dies
 
     def unpause(self, captured: Captured) -> None:
-        for process in reversed(processes.grown(captured["family"])):
+        for process in reversed(processes.current_family(captured["family"])):
             processes.send(process, signals.SIGCONT)
 
     def unpaused(self, captured: Captured) -> ReadBack:
+        """Verifies that none of the node's processes is still stopped."""
         main = captured["family"][0]["pid"]
         states = [status(process) for process in captured["family"]]
         if states[0] == "gone":
@@ -271,7 +280,7 @@ class Process(RestartableProcess):
         return process_limits.usage(captured, mark)
 
     def unlimit(self, captured: Captured, mark: str) -> None:
-        process_limits.unlimit(captured, mark)
+        process_limits.restore_limits(captured, mark)
 
     def unlimited(self, captured: Captured, mark: str) -> ReadBack:
-        return process_limits.unlimited(captured, mark)
+        return process_limits.verify_limits_restored(captured, mark)

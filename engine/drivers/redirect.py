@@ -9,7 +9,7 @@ from typing import ClassVar, TypeVar
 from engine import proxy, state
 from engine.drivers import control
 from engine.drivers.kernel import Kernel
-from engine.drivers.shared.queued_packets import QUEUED, QueuedPackets, resolved
+from engine.drivers.shared.queued_packets import QUEUED, QueuedPackets, resolve_node_ips
 from engine.errors import EngineError, Refused, Unreachable
 from engine.formats.text import join
 from engine.host import actor, processes
@@ -42,25 +42,25 @@ class Redirect(QueuedPackets):
 
     def why_not_disturb(self, node: Node, how: LinkDisturbance) -> str:
         if QUEUED.isdisjoint(how) and _is_in_host_network(node):
-            return str(_sharing(node))
+            return str(_shared_network_error(node))
         return "" if node.protocol == "tcp" else f"{node.name} uses UDP, but only TCP can be redirected."
 
     def victim(self, node: Node) -> str:
         return f"new connections to {node.address}"
 
     def capture_redirect(self, node: Node) -> Captured:
-        """Raises Refused where no port of the container can be redirected, Unreachable where it does not run."""
+        """Records the container's network and port. Raises Refused if it can't be redirected, Unreachable if down."""
         if not (pids := _pids(node)):
             raise Unreachable(
                 f"No process of {node.name} was found on this host.",
                 "Use the ssh driver with `local: {docker: …}`.",
             )
-        namespace = networks.number(pids[0])
-        if networks.is_hosts(namespace):
-            raise _sharing(node)
+        namespace = networks.namespace_inode(pids[0])
+        if networks.is_host_namespace(namespace):
+            raise _shared_network_error(node)
         networks.inside(f"/proc/{pids[0]}/ns/net", nft.refuse_unreadable)
-        port = _port(node, networks.listening(pids, pids[0]))
-        if port in networks.lifelines(pids[0]):
+        port = _container_port(node, networks.listening_ports(pids, pids[0]))
+        if port in networks.lifeline_ports(pids[0]):
             raise Refused(
                 f"Port {port} of {node.name} is needed to reach this host or chaosboard, so chaosboard won't redirect it."
             )
@@ -74,7 +74,7 @@ class Redirect(QueuedPackets):
             "process": processes.identity(pids[0]),
             "name": node.name,
             "port": port,
-            "forwarded": networks.is_forwarded(f"/proc/{pids[0]}/ns/net", resolved(node)),
+            "forwarded": networks.is_forwarded(f"/proc/{pids[0]}/ns/net", resolve_node_ips(node)),
             "upstream": f"[{inside}]:{port}" if ":" in inside else f"{inside}:{port}",
         }
 
@@ -85,14 +85,15 @@ class Redirect(QueuedPackets):
 
     def standing(self, captured: Captured) -> str:
         """The mark of the redirect that stands in front of this port for a whole run; "" where none does."""
-        redirects = networks.inside(_place(captured), nft.redirects)
+        redirects = networks.inside(_namespace_path(captured), nft.redirects)
         return next(
             (mark for mark, port, _ in redirects if port == captured["port"] and self.stands(mark)), ""
         )
 
     def stands(self, mark: str) -> bool:
+        """Returns whether the actor with this mark keeps its redirect for the whole run."""
         with suppress(EngineError):
-            return _call(mark, {"do": "hello"}).get("stands", False)
+            return _call_proxy(mark, {"do": "hello"}).get("stands", False)
         return False
 
     def can_delay_packets(self) -> bool:
@@ -102,7 +103,8 @@ class Redirect(QueuedPackets):
     # The work of an actor, as long as `alive()`. The proxy is not there on every system.
 
     def redirect(self, captured: Captured, how: LinkDisturbance, alive: Callable[[], bool]) -> None:
-        place, port, mark = _place(captured), captured["port"], os.environ[state.MARK]
+        """Applies the fault to the port's traffic while `alive()`, by packet queue or proxy. Runs in the actor."""
+        place, port, mark = _namespace_path(captured), captured["port"], os.environ[state.MARK]
         forwarded = captured.get("forwarded", False)
         if captured.get("queued"):
             from engine.proxy.packet_queues import delayed
@@ -116,11 +118,16 @@ class Redirect(QueuedPackets):
             )
 
     def stand(self, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
+        """Keeps a link proxy in front of the port while `alive()`, also across restarts. Runs in the actor."""
         from engine.proxy.links import redirected
 
-        port, mark, moved = captured["port"], os.environ[state.MARK], _Follower(node, captured).moved
+        port, mark, moved = (
+            captured["port"],
+            os.environ[state.MARK],
+            _Follower(node, captured).find_new_network,
+        )
         redirected.stand(
-            _place(captured),
+            _namespace_path(captured),
             port,
             captured["upstream"],
             mark,
@@ -133,13 +140,13 @@ class Redirect(QueuedPackets):
     # `captured["through"]` is the mark of a standing redirect; without it, the fault has an actor of its own.
 
     def disturb_through(self, captured: Captured, mark: str, how: LinkDisturbance, until: float) -> None:
-        _call(captured["through"], {"do": "disturb", "mark": mark, "how": how, "until": until})
+        _call_proxy(captured["through"], {"do": "disturb", "mark": mark, "how": how, "until": until})
 
     def redirect_effect(self, captured: Captured, mark: str) -> Effect:
         if not (through := captured.get("through")):
             return self.queue_effect(captured, mark)
         try:
-            return proxy.effect(_call(through, {"do": "read", "count": True}), mark)
+            return proxy.effect(_call_proxy(through, {"do": "read", "count": True}), mark)
         except proxy.Gone:
             return Effect(False, interrupted=True)
 
@@ -148,25 +155,28 @@ class Redirect(QueuedPackets):
 
         through = captured.get("through")
         with suppress(EngineError):  # `unredirected` tells what is left
-            _call(through or mark, {"do": "clear", "mark": mark})  # passes on what is held back
+            _call_proxy(through or mark, {"do": "clear", "mark": mark})  # passes on what is held back
             if not through:
-                _call(mark, {"do": "close"})
+                _call_proxy(mark, {"do": "close"})
         if not through:
             actor.end(mark)
             in_container.forget(mark)
-            in_networks(captured, lambda: nft.drop(mark), everywhere=captured.get("stands", False))
+            run_in_networks(captured, lambda: nft.drop(mark), everywhere=captured.get("stands", False))
 
     def unredirected(self, captured: Captured, mark: str) -> ReadBack:
+        """Verifies that the fault, and any proxy and firewall rules of its own, are gone."""
         name, port = captured["name"], captured["port"]
         if through := captured.get("through"):
             with suppress(proxy.Gone):
-                if mark in _call(through, {"do": "read"})["marks"]:
+                if mark in _call_proxy(through, {"do": "read"})["marks"]:
                     return ReadBack(False, f"connections to port {port} of {name} still have the fault")
             return ReadBack(True, f"connections to port {port} of {name} work normally again")
-        if left := actor.left(mark):
+        if left := actor.describe_processes(mark):
             return ReadBack(False, f"the link proxy of the fault is still there: {join(left)}")
         if not (
-            tables := in_networks(captured, lambda: nft.read(mark), everywhere=captured.get("stands", False))
+            tables := run_in_networks(
+                captured, lambda: nft.read(mark), everywhere=captured.get("stands", False)
+            )
         ):
             return ReadBack(True, f"the network of {name} is gone, and its redirection with it")
         if any(tables):
@@ -181,15 +191,15 @@ class _Follower:
         self._node = node
         self._process = captured["process"]
         self._namespace = captured["namespace"]
-        self._home = networks.number()
+        self._home = networks.namespace_inode()
 
-    def moved(self) -> str:
-        """A file by which the new network is entered, once; "" while there is none."""
+    def find_new_network(self) -> str:
+        """Returns the path of the container's new network namespace once after each restart, or else ""."""
         if processes.status(self._process) != "gone":
             return ""
         with suppress(EngineError, OSError):
             for pid in _pids(self._node)[:1]:
-                place, namespace = f"/proc/{pid}/ns/net", networks.number(pid)
+                place, namespace = f"/proc/{pid}/ns/net", networks.namespace_inode(pid)
                 if namespace == self._namespace or (namespace != self._home and networks.addresses(place)):
                     self._process = processes.identity(pid)
                     before, self._namespace = self._namespace, namespace
@@ -197,7 +207,7 @@ class _Follower:
         return ""
 
 
-def _call(mark: str, order: proxy.Order) -> proxy.Answer:
+def _call_proxy(mark: str, order: proxy.Order) -> proxy.Answer:
     from engine.proxy import in_container
 
     return in_container.call(mark, order)
@@ -210,34 +220,34 @@ def _pids(node: Node) -> list[int]:
 
 def _is_in_host_network(node: Node) -> bool:
     with suppress(EngineError):  # `capture_redirect` tells of a node that is down
-        return any(networks.is_hosts(networks.number(pid)) for pid in _pids(node)[:1])
+        return any(networks.is_host_namespace(networks.namespace_inode(pid)) for pid in _pids(node)[:1])
     return False
 
 
-def _sharing(node: Node) -> Refused:
+def _shared_network_error(node: Node) -> Refused:
     return Refused(
         f"{node.name} shares the network of its host, so its connections can't be redirected.",
         "Inject the fault into another service's calls to it.",
     )
 
 
-def _place(captured: Captured) -> str:
+def _namespace_path(captured: Captured) -> str:
     if not (place := networks.path(captured["namespace"])):
         raise Unreachable(f"The network of {captured['name']} is gone.", "The process may have exited.")
     return place
 
 
-def in_networks(captured: Captured, work: Callable[[], T], *, everywhere: bool) -> list[T]:
-    """The results of `work` wherever the rules may be: a standing redirect follows its container into new networks."""
+def run_in_networks(captured: Captured, work: Callable[[], T], *, everywhere: bool) -> list[T]:
+    """Runs `work` in the captured network and, if `everywhere`, in all: a redirect may follow a restart."""
     first = networks.path(captured["namespace"])
     results = [networks.inside(first, work)] if first else []
-    for place in networks.every().values() if everywhere else ():
+    for place in networks.all_namespaces().values() if everywhere else ():
         with suppress(Refused):  # that network has just ended, or the redirect could not enter it either
             results.append(networks.inside(place, work))
     return results
 
 
-def _port(node: Node, listening: list[int]) -> int:
+def _container_port(node: Node, listening: list[int]) -> int:
     """The port within the container at which clients of the node arrive, also where its engine published another."""
     _, port = split_address(node.own_address)
     if port in listening:

@@ -45,7 +45,7 @@ class Systemd(Driver):
     finder: ClassVar[type[Selector] | None] = Units
 
     def why_not_offered(self, capability: type) -> str:
-        if capability is Limit and self.user_manager and not systemctl.unified():
+        if capability is Limit and self.user_manager and not systemctl.has_only_cgroup_v2():
             return "the limits of a user's units need cgroup v2, which this host lacks."
         return systemctl.why_not_available(self.user_manager)
 
@@ -58,7 +58,7 @@ class Systemd(Driver):
             return str(error)
 
     def may_restart_unhealthy(self, node: Node) -> bool:
-        watchdog = systemctl.order(
+        watchdog = systemctl.run_systemctl(
             self.user_manager, "show", "--value", "--property=WatchdogUSec", "--", self.unit
         )
         return watchdog.strip() not in ("", "0", "infinity")
@@ -92,7 +92,7 @@ class Systemd(Driver):
         unit = self._show()
         if unit["ActiveState"] in systemctl.UP:
             return Life(unit["MainPID"], pid=int(unit["MainPID"] or 0))
-        return Life("", systemctl.ending(unit), exits=systemctl.last_exit(unit))
+        return Life("", systemctl.describe_exit(unit), exits=systemctl.last_exit(unit))
 
     def _resource_source(self, node: Node) -> resources.Source | None:
         unit = self._show()
@@ -102,14 +102,14 @@ class Systemd(Driver):
         unit = self._show()
         if why := self._why_not_inject(unit, node):
             raise Refused(f"The journal is not read. {why}")
-        journal.follow(self.user_manager, unit["Id"], stream)
+        journal.follow_journal(self.user_manager, unit["Id"], stream)
 
     def why_not_running(self, node: Node) -> str:
         unit = self._show()
         if unit["LoadState"] == "not-found":
             return not_running(f"there is no unit {self.unit}")
         if unit["ActiveState"] not in ("active", "reloading"):
-            return not_running(systemctl.ending(unit) or unit["ActiveState"])
+            return not_running(systemctl.describe_exit(unit) or unit["ActiveState"])
         if unit["FreezerState"] not in ("", "running"):
             return "paused"
         living = _identities(self._pids(unit))
@@ -132,7 +132,7 @@ class Systemd(Driver):
         return why or _why_not_node(node, unit["Id"], pids) or self._why_not_allowed(unit)
 
     def _why_not_allowed(self, unit: dict[str, str]) -> str:
-        """Only polkit knows whether a user may start a system unit again. Starting an active unit changes nothing."""
+        """Returns why this user may not start the unit, or "". It asks polkit by starting the active unit."""
         if os.geteuid() != 0 and not self.user_manager and not unit["Job"]:
             try:
                 self._order("start", "--job-mode=ignore-dependencies", "--", unit["Id"])
@@ -144,7 +144,7 @@ class Systemd(Driver):
         return systemctl.show(self.user_manager, self.unit)
 
     def _order(self, *arguments: str) -> None:
-        systemctl.order(self.user_manager, *arguments)
+        systemctl.run_systemctl(self.user_manager, *arguments)
 
     def _pids(self, unit: dict[str, str]) -> list[int]:
         """Its processes, the main one first."""
@@ -158,7 +158,7 @@ class Systemd(Driver):
         return os.uname().nodename
 
     def capture(self, node: Node) -> Captured:
-        """Raises Refused for a unit that must not be hurt, Unreachable where there is no systemd."""
+        """Records the unit's processes and dependents. Raises Refused if it is protected, Unreachable without systemd."""
         unit = self._show()
         if why := self._why_not_inject(unit, node):
             raise Refused(why)
@@ -167,7 +167,7 @@ class Systemd(Driver):
             "unit": unit["Id"],
             "invocation": unit["InvocationID"],
             "family": _identities(self._pids(unit)),
-            "freezer": systemctl.freezable(unit["ControlGroup"]),
+            "freezer": systemctl.is_freezable(unit["ControlGroup"]),
             "dependents": along,
             "why_not_restart": along["why_not_restart"],
         }
@@ -187,11 +187,11 @@ class Systemd(Driver):
         return list(captured["family"])
 
     def signal(self, captured: Captured, signal: str) -> None:
-        """Returns when the main process is gone, or did not go: until systemd has heard of it, the unit is active."""
+        """Signals the unit, and waits a limited time until systemd has noticed that its main process is gone."""
         main = self._show()["MainPID"]
         self._order("kill", f"--signal={signal}", captured["unit"])
         if captured.get("keep_down") and signal == "KILL":
-            self._hold(captured)  # at once: RestartSec is 100 ms by default
+            self._stop_without_dependents(captured)  # at once: RestartSec is 100 ms by default
         if main != "0" and signal not in ("STOP", "CONT"):
             wait_until(
                 lambda: self._show()["MainPID"] != main,
@@ -202,31 +202,31 @@ class Systemd(Driver):
         if why := _why_not_stop(self._show()):
             raise Refused(why)
         self._order("stop", "--no-block", captured["unit"])
-        wait_until(self._has_its_turn, systemctl.ORDER_TIMEOUT)  # its dependents stop first
-        if not wait_until(lambda: self._down() or systemctl.is_up(self._show()), grace):
+        wait_until(self._has_stop_begun, systemctl.ORDER_TIMEOUT)  # its dependents stop first
+        if not wait_until(lambda: self._is_down() or systemctl.is_up(self._show()), grace):
             with contextlib.suppress(EngineError):  # it may have ended just now
                 self.signal(captured, "KILL")
-            wait_until(self._down, 5.0)
+            wait_until(self._is_down, 5.0)
 
-    def _has_its_turn(self) -> bool:
+    def _has_stop_begun(self) -> bool:
         unit = self._show()
         return unit["ActiveState"] != "active" or not unit["Job"]
 
-    def _down(self) -> bool:
+    def _is_down(self) -> bool:
         return self._show()["ActiveState"] in ("inactive", "failed")
 
     def start(self, node: Node, captured: Captured) -> None:
-        """Sees to it that the unit is active, and all that stopped along with it: idempotent."""
+        """Starts the unit and all units that stopped along with it, unless they run."""
         if not self.running(node, captured).gone and not databases.may_start(captured):
             return
-        if self._is_hollow(self._show(), captured):
+        if self._is_active_but_empty(self._show(), captured):
             self._order("restart", captured["unit"])
         dependents.start(captured.get("dependents"))
         if not systemctl.is_up(self._show()):
             captured["restarted_at"] = now_ns()
             systemctl.start(self.user_manager, captured["unit"])
 
-    def _is_hollow(self, unit: dict[str, str], captured: Captured) -> bool:
+    def _is_active_but_empty(self, unit: dict[str, str], captured: Captured) -> bool:
         """Whether the unit has lost all its processes and is active all the same, as with RemainAfterExit=."""
         same = unit["InvocationID"] == captured.get("invocation")
         return same and unit["SubState"] == "exited" and bool(captured["family"]) and not self._pids(unit)
@@ -235,11 +235,11 @@ class Systemd(Driver):
         """Tells systemd to stop the unit once its main process is killed: Restart= does not count then."""
         while alive():
             killed = all(status(process) == "gone" for process in captured["family"][:1])
-            if killed and not self._down():
-                self._hold(captured)
+            if killed and not self._is_down():
+                self._stop_without_dependents(captured)
             time.sleep(KEEP_DOWN_INTERVAL)
 
-    def _hold(self, captured: Captured) -> None:
+    def _stop_without_dependents(self, captured: Captured) -> None:
         """Stops the unit alone: units that require it survive a crash."""
         self._order("stop", "--job-mode=ignore-dependencies", captured["unit"])
 
@@ -248,7 +248,7 @@ class Systemd(Driver):
 
     def running(self, node: Node, captured: Captured) -> ReadBack:
         unit = self._show()
-        if self._is_hollow(unit, captured):
+        if self._is_active_but_empty(unit, captured):
             return ReadBack(False, f"{unit['Id']} has no processes")
         same = unit["InvocationID"] == captured.get("invocation", unit["InvocationID"])
         untouched = same and all(status(process) != "gone" for process in captured["family"][:1])
@@ -258,11 +258,11 @@ class Systemd(Driver):
         )
 
     def works(self, node: Node, captured: Captured) -> ReadBack:
-        unit = databases.explained(captured, self.running(node, captured))
+        unit = databases.add_leader_details(captured, self.running(node, captured))
         return dependents.read_back(captured.get("dependents"), unit)
 
     def pause(self, captured: Captured) -> None:
-        """Where systemd freezes, it takes a message bus; else its processes are stopped, as far as they are seen."""
+        """Freezes the unit. If systemd can't, as without a message bus, it sends SIGSTOP instead."""
         if captured["freezer"]:
             with contextlib.suppress(EngineError):
                 return self._order("freeze", captured["unit"])
@@ -271,31 +271,32 @@ class Systemd(Driver):
     def unpause(self, captured: Captured) -> None:
         if self._show()["FreezerState"] not in ("", "running"):
             self._order("thaw", captured["unit"])
-        if any(self._stopped()):
+        if any(self._stopped_pids()):
             self.signal(captured, "CONT")
 
     def unpaused(self, captured: Captured) -> ReadBack:
+        """Verifies that the unit is not frozen and none of its processes is stopped."""
         unit = self._show()
         if unit["FreezerState"] not in ("", "running"):
             return ReadBack(False, f"{unit['Id']} is {unit['FreezerState']}")
-        if stopped := self._stopped():
+        if stopped := self._stopped_pids():
             return ReadBack(
                 False, f"of {unit['Id']} still stopped: {join([f'pid {pid}' for pid in stopped])}"
             )
         return ReadBack(True, f"{unit['Id']} is {unit['ActiveState']} and not paused")
 
-    def _stopped(self) -> list[int]:
+    def _stopped_pids(self) -> list[int]:
         states = {process["pid"]: status(process) for process in _identities(self._pids(self._show()))}
         return [pid for pid, state in states.items() if state == psutil.STATUS_STOPPED]
 
     # Capability: limit
 
     def capture_limits(self, node: Node) -> Captured:
-        """Raises Refused where somebody has set such limits at run time: they would be lost."""
+        """Records the unit's limits. Raises Refused if any were set at run time, since they would be lost."""
         unit = self._show()
         if why := self._why_not_inject(unit, node):
             raise Refused(why)
-        if foreign := _at_run_time(unit):
+        if foreign := _runtime_limit_files(unit):
             raise Refused(
                 f"{unit['Id']} has limits that were set at run time: {foreign[0]}. The fault could overwrite them.",
                 "Remove them first.",
@@ -304,9 +305,9 @@ class Systemd(Driver):
 
     def limit(self, captured: Captured, mark: str, cpu: float | None, memory: int | None) -> None:
         before = captured["before"]
-        quota, most = systemctl.quota(before["CPUQuota"]), before["MemoryMax"]
+        quota, most = systemctl.to_cpu_quota(before["CPUQuota"]), before["MemoryMax"]
         had = float(quota[:-1]) / 100 if quota else None, int(most) if most.isdecimal() else None
-        group_limits.refuse_more(*had, cpu, memory)
+        group_limits.refuse_ineffective_limit(*had, cpu, memory)
         wanted = [f"CPUQuota={cpu * 100:.6g}%"] if cpu is not None else []
         wanted += [f"MemoryMax={memory}"] if memory is not None else []
         if wanted:
@@ -316,33 +317,34 @@ class Systemd(Driver):
         return group_limits.usage(systemctl.folders(self._show()["ControlGroup"]))
 
     def unlimit(self, captured: Captured, mark: str) -> None:
-        """Sets what was there before, and removes the files that systemd wrote for ours."""
+        """Restores the unit's earlier limits, and removes the drop-in files that the fault created."""
         unit = self._show()
-        if not (written := _at_run_time(unit)):
+        if not (written := _runtime_limit_files(unit)):
             return
         before = captured["before"]
         self._order(
             "set-property",
             "--runtime",
             captured["unit"],
-            f"CPUQuota={systemctl.quota(before['CPUQuota'])}",
+            f"CPUQuota={systemctl.to_cpu_quota(before['CPUQuota'])}",
             f"MemoryMax={before['MemoryMax']}",
         )
-        for path in {*written, *_at_run_time(self._show())}:
+        for path in {*written, *_runtime_limit_files(self._show())}:
             Path(path).unlink(missing_ok=True)
             with contextlib.suppress(OSError):  # the folder has other files
                 Path(path).parent.rmdir()
         self._order("daemon-reload")
 
     def unlimited(self, captured: Captured, mark: str) -> ReadBack:
+        """Verifies that the unit has its earlier CPU and memory limits again."""
         unit = self._show()
         left = [f"{n}={unit[s]}" for n, s in LIMITS.items() if unit[s] != captured["before"][n]]
-        if left or (left := _at_run_time(unit)):
+        if left or (left := _runtime_limit_files(unit)):
             return ReadBack(False, f"{unit['Id']} is still limited: {', '.join(left)}")
         return ReadBack(True, f"{unit['Id']} has the limits that it had before")
 
 
-def _at_run_time(unit: dict[str, str]) -> list[str]:
+def _runtime_limit_files(unit: dict[str, str]) -> list[str]:
     """The files of limits that `systemctl set-property --runtime` writes."""
     names = tuple(f"/50-{name}.conf" for name in LIMITS)
     folders = (".control/", "/systemd/transient/")
@@ -350,18 +352,18 @@ def _at_run_time(unit: dict[str, str]) -> list[str]:
 
 
 def _why_not_hit(process: Identity) -> str:
-    """A short-lived child that has ended meanwhile is no reason."""
+    """Returns why the process is protected, or "". A child that has just ended does not count."""
     why = processes.why_not_inject(process["pid"])
     return why if why and not _is_ending(process) else ""
 
 
 def _is_ending(process: Identity) -> bool:
-    """An exiting process can't be read any more, although it is not a zombie yet."""
+    """Returns whether the process is exiting, which makes it unreadable before it is a zombie."""
     try:
         flags = Path(f"/proc/{process['pid']}/stat").read_bytes().rpartition(b")")[2].split()[6]
     except OSError:
         return True
-    return bool(int(flags) & _PF_EXITING) or status(process) == "gone" or processes.dying(process)
+    return bool(int(flags) & _PF_EXITING) or status(process) == "gone" or processes.is_dying(process)
 
 
 def _why_not_stop(unit: dict[str, str]) -> str:

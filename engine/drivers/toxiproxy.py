@@ -51,7 +51,7 @@ class Toxiproxy(Driver):
 
     def why_not_disturb(self, node: Node, how: LinkDisturbance) -> str:
         try:
-            list(_toxics("", how))
+            list(_build_toxics("", how))
         except ValueError as error:
             return f"Toxiproxy cannot do this to {node.name}: {error}."
         return ""
@@ -59,7 +59,7 @@ class Toxiproxy(Driver):
     @classmethod
     def can_disturb(cls, how: LinkDisturbance) -> bool:
         try:
-            list(_toxics("", how))
+            list(_build_toxics("", how))
         except ValueError:
             return False
         return True
@@ -89,32 +89,33 @@ class Toxiproxy(Driver):
         return "Toxiproxy"
 
     def disturb(self, node: Node, mark: str, how: LinkDisturbance, until: float) -> None:
-        for toxic in _toxics(f"{NAME_PREFIX}{mark}", how):
+        for toxic in _build_toxics(f"{NAME_PREFIX}{mark}", how):
             if self._ask("POST", "/toxics", toxic) is None:
                 raise EngineError(f"The Toxiproxy at {self.api} has no proxy called {self.proxy} any more.")
 
     def clear(self, node: Node, mark: str) -> None:
-        for name in self._left(mark):
+        for name in self._toxic_names(mark):
             self._ask("DELETE", f"/toxics/{quote(name)}")
 
     def cleared(self, node: Node, mark: str) -> ReadBack:
+        """Verifies that the proxy has none of the fault's toxics any more."""
         try:
-            left = self._left(mark)
+            left = self._toxic_names(mark)
         except Unreachable as error:
             return ReadBack(None, str(error))
         if left:
             return ReadBack(False, f"the proxy {self.proxy} still has the toxic {left[0]}")
         return ReadBack(True, f"the fault is gone from the proxy {self.proxy}")
 
-    def _left(self, mark: str) -> list[str]:
-        """The names of the mark's toxics; none where the proxy is gone, and they with it."""
+    def _toxic_names(self, mark: str) -> list[str]:
+        """Returns the names of the fault's toxics that the proxy still has."""
         proxy = self._ask("GET") or {"toxics": []}
         return [
             toxic["name"] for toxic in proxy["toxics"] if toxic["name"].startswith(f"{NAME_PREFIX}{mark}_")
         ]
 
     def _ask(self, method: str, path: str = "", body: Any = None) -> Json | None:
-        """The server's answer, or None where there is no such thing.
+        """Calls the proxy's API and returns the answer, or None for a 404.
 
         Raises Unreachable where none comes, EngineError where it says no.
         """
@@ -139,8 +140,8 @@ class Toxiproxy(Driver):
         return document
 
 
-def _toxics(mark: str, how: LinkDisturbance) -> Iterator[Json]:
-    """Those that do what `how` says (see `engine.proxy.disturbance`); raises ValueError for what none does."""
+def _build_toxics(mark: str, how: LinkDisturbance) -> Iterator[Json]:
+    """Translates a link disturbance into Toxiproxy's toxics. Raises ValueError if it has no match."""
     from engine.proxy import disturbance
 
     for ours in disturbance.toxics("", how, 0):

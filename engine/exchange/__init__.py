@@ -29,7 +29,7 @@ class Imported:
     left_out: tuple[Problem, ...]
 
     def to_yaml(self) -> str:
-        """The document, below comments that say what is missing."""
+        """Returns the experiment as YAML, below comments that say what was not carried over."""
         head = [f"# From {self.tool}.", *(f"# Not carried over: {problem}" for problem in self.left_out)]
         return "\n".join([*(line.replace("\n", " ") for line in head), document.dump(self.document)])
 
@@ -40,7 +40,7 @@ def read(
     environment: Mapping[str, str] | None = None,
     target: str = "",
 ) -> Imported | None:
-    """The experiment of another tool in a file, or in its parsed document; None for anything else.
+    """Imports another tool's experiment from a file's text or parsed document. Returns None for anything else.
 
     It is put on the one of `services` called `target`, or on the one that it fits; without any services, it describes
     its own. `environment` fills its variables.
@@ -51,32 +51,34 @@ def read(
     if not isinstance(source, str):
         document.check_size(source)
     found = load_all(source) if isinstance(source, str) else [(dict(source), {})]
-    parts = [part for data, lines in found for part in _unpacked(Part(data, lines))]
+    parts = [part for data, lines in found for part in _unwrap_document(Part(data, lines))]
     for tool in (chaos_mesh, litmus):
         if resources := [part for part in parts if tool.is_one(part.value)]:
-            return _imported(tool.NAME, tool.read(resources), _others(parts, resources), services, target)
+            return _finish_import(
+                tool.NAME, tool.read(resources), _note_other_documents(parts, resources), services, target
+            )
     for part in parts:
         if chaos_toolkit.is_one(part.value):
-            others = _others(parts, [part])
+            others = _note_other_documents(parts, [part])
             if own := chaos_toolkit_export.original(part.value):
-                added = _shortened([*chaos_toolkit_export.additions(part), *others])
-                return Imported(chaos_toolkit.NAME, _exported(own, services, target), added)
+                added = _merge_equal_problems([*chaos_toolkit_export.additions(part), *others])
+                return Imported(chaos_toolkit.NAME, _load_own_export(own, services, target), added)
             draft = chaos_toolkit.read(part, environment or {})
-            return _imported(chaos_toolkit.NAME, draft, others, services, target)
+            return _finish_import(chaos_toolkit.NAME, draft, others, services, target)
     return None
 
 
-def _unpacked(part: Part) -> list[Part]:
-    """Chaos Toolkit writes a journal of each run, with its experiment as a part. kubectl writes lists."""
+def _unwrap_document(part: Part) -> list[Part]:
+    """Returns the experiment inside a Chaos Toolkit journal, the items of a kubectl list, or the part itself."""
     if chaos_toolkit.is_one(part["experiment"].value):
-        return [part["experiment"].again().named("")]
+        return [part["experiment"].fresh_copy().named("")]
     if part["kind"].value == "List" and part["items"].items():
-        return [item.again().named("") for item in part["items"].items()]
+        return [item.fresh_copy().named("") for item in part["items"].items()]
     return [part]
 
 
-def _others(parts: Sequence[Part], taken: Sequence[Part]) -> list[Problem]:
-    """The documents of the file that don't belong to the experiment."""
+def _note_other_documents(parts: Sequence[Part], taken: Sequence[Part]) -> list[Problem]:
+    """Returns a note for each document of the file that doesn't belong to the experiment."""
     own = set(taken)
     return [
         Problem(
@@ -89,34 +91,36 @@ def _others(parts: Sequence[Part], taken: Sequence[Part]) -> list[Problem]:
     ]
 
 
-def _exported(text: str, known: Iterable[Target] | None, target: str) -> ExperimentDocument:
-    """The experiment that chaosboard exported, on the `known` services; if that is None, on those it describes."""
+def _load_own_export(text: str, known: Iterable[Target] | None, target: str) -> ExperimentDocument:
+    """Loads an experiment that chaosboard exported, on the `known` services, or with None on its own."""
     experiment = Experiment.from_dict(*document.load(text))
     if known is not None:
         experiment = replace(experiment, targets=(), target=target or experiment.target)
     return experiment.to_document()
 
 
-def _imported(
+def _finish_import(
     tool: str, draft: Draft, others: list[Problem], services: Iterable[Target] | None, target: str
 ) -> Imported:
     placed = place(draft, services, target)
-    return Imported(tool, placed.document, _shortened([*placed.left_out, *others]))
+    return Imported(tool, placed.document, _merge_equal_problems([*placed.left_out, *others]))
 
 
-def _shortened(problems: Iterable[Problem]) -> tuple[Problem, ...]:
-    """One line for each message, with all of its places, in the order of the file."""
+def _merge_equal_problems(problems: Iterable[Problem]) -> tuple[Problem, ...]:
+    """Merges problems with the same message into one with all their places, in the order of the file."""
     places: dict[str, list[Problem]] = {}
     for problem in sorted(problems, key=lambda problem: problem.line or math.inf):
         places.setdefault(problem.message, []).append(problem)
     return tuple(
         Problem(
-            _line(", ".join(dict.fromkeys(p.where for p in same if p.where))), _line(message), same[0].line
+            _make_printable(", ".join(dict.fromkeys(p.where for p in same if p.where))),
+            _make_printable(message),
+            same[0].line,
         )
         for message, same in places.items()
     )
 
 
-def _line(text: str) -> str:
-    """The file's own words can't end a comment or steer a terminal."""
+def _make_printable(text: str) -> str:
+    """Replaces unprintable characters, so that a file's text can't end a comment or steer a terminal."""
     return text if text.isprintable() else "".join(c if c.isprintable() else " " for c in text)

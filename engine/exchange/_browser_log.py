@@ -46,24 +46,24 @@ class Log:
         self._open: set[Request] = set()
         self._latest = time.monotonic()
         self._session = browser.new_browser_cdp_session()
-        self._session.on("Fetch.requestPaused", self._copy)
+        self._session.on("Fetch.requestPaused", self._copy_paused_response)
         patterns = [{"requestStage": "Response", "resourceType": name} for name in RESOURCES]
         self._session.send("Fetch.enable", {"patterns": patterns})
         context.on("request", lambda request: self._open.add(request))
-        context.on("requestfailed", self._ended)
+        context.on("requestfailed", self._note_request_end)
         context.on("response", self._copy_headers)
         context.expose_function("chaosboardFile", lambda name, content: self._files.update({name: content}))
         context.add_init_script(_REPORT_FILES)
 
     def quiet_for(self) -> float:
-        """Seconds since a request last waited for its answer."""
+        """Returns the seconds since a request last waited for its answer."""
         return 0.0 if self._open else time.monotonic() - self._latest
 
-    def _ended(self, request: "Request") -> None:
+    def _note_request_end(self, request: "Request") -> None:
         self._open.discard(request)
         self._latest = time.monotonic()
 
-    def _copy(self, held: Json) -> None:
+    def _copy_paused_response(self, held: Json) -> None:
         from playwright.sync_api import Error
 
         which = {"requestId": held["requestId"]}
@@ -77,7 +77,7 @@ class Log:
             self._session.send("Fetch.continueRequest", which)
 
     def _copy_headers(self, response: "Response") -> None:
-        """A held answer has no Set-Cookie, and its request has the cookies of afterwards."""
+        """Copies the headers as sent. A held answer lacks Set-Cookie, and its request has later cookies."""
         from playwright.sync_api import Error
 
         request, headers = response.request, list[Headers]()
@@ -85,13 +85,15 @@ class Log:
             self._on_the_wire[request.method, request.url.partition("#")[0]].append(headers)
             with suppress(Error):  # the window was closed
                 headers += [list(map(dict, part.headers_array())) for part in (request, response)]
-        self._ended(request)
+        self._note_request_end(request)
 
     def document(self) -> Json:
         creator = {"name": "chaosboard", "version": VERSION}
-        return {"log": {"version": "1.2", "creator": creator, "entries": list(map(self._entry, self._held))}}
+        return {
+            "log": {"version": "1.2", "creator": creator, "entries": list(map(self._har_entry, self._held))}
+        }
 
-    def _entry(self, held: Json) -> Json:
+    def _har_entry(self, held: Json) -> Json:
         request = held["request"]
         seen = self._on_the_wire[request["method"], request["url"]]
         asked = [{"name": name, "value": value} for name, value in request["headers"].items()]
@@ -103,7 +105,7 @@ class Log:
             if answer.get("base64Encoded")
             else answer.get("body", "").encode()
         )
-        posted = {"mimeType": _content_type(asked), **_text(self._body(request))}
+        posted = {"mimeType": _content_type(asked), **_har_text(self._body(request))}
         return {
             "startedDateTime": held["at"],
             "time": 0,
@@ -123,7 +125,7 @@ class Log:
                 "content": {
                     "size": len(body),
                     "mimeType": _content_type(held["responseHeaders"]),
-                    **_text(body),
+                    **_har_text(body),
                 },
                 "redirectURL": _header(answered, "location"),
             }
@@ -133,7 +135,7 @@ class Log:
         }
 
     def _body(self, request: Json) -> bytes:
-        """Chromium leaves a gap for each file of a form, which the page's report of that file fills."""
+        """Returns a request's body. The gap that Chromium leaves for each file is filled from the page's report."""
         body = b""
         for piece in request.get("postDataEntries", ()):
             if "bytes" in piece:
@@ -154,7 +156,7 @@ def _content_type(headers: Headers) -> str:
     return _header(headers, "content-type")
 
 
-def _text(body: bytes) -> Json:
+def _har_text(body: bytes) -> Json:
     try:
         return {"text": body.decode()}
     except UnicodeDecodeError:

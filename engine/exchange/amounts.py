@@ -13,7 +13,7 @@ _SIZE = re.compile(rf"({_NUMBER})(?:([kmgt])(i?)b?|(b))?", re.ASCII | re.IGNOREC
 
 
 def parse_duration(text: str, unit: float | None) -> float | None:
-    """The seconds of a Go duration such as `1m30s`, or of a number of `unit` seconds; None for other texts."""
+    """Returns the seconds of a Go duration such as `1m30s`, or of a number of `unit` seconds, else None."""
     if re.fullmatch(_NUMBER, text, re.ASCII) and (unit or not float(text)):
         return float(text) * (unit or 0)
     try:
@@ -23,15 +23,15 @@ def parse_duration(text: str, unit: float | None) -> float | None:
 
 
 def seconds(part: Part, default: str = "", unit: float | None = 1.0) -> float:
-    """With `unit` None, a bare number is an error, as in Go."""
+    """Reads a duration in seconds. With `unit` None, a bare number is an error, as in Go."""
     result = parse_duration(part.text(default), unit)
     if result is None:
-        raise _unreadable(part, "a duration")
+        raise _unreadable_error(part, "a duration")
     return result
 
 
-def lasting(part: Part, default: str = "", unit: float | None = 1.0) -> float | None:
-    """The duration of a fault; None if there is none."""
+def fault_duration(part: Part, default: str = "", unit: float | None = 1.0) -> float | None:
+    """Reads the duration of a fault in seconds, or None if there is none. Raises NotKept for 0."""
     if not part and not default:
         return None
     if not (result := seconds(part, default, unit)):
@@ -39,17 +39,17 @@ def lasting(part: Part, default: str = "", unit: float | None = 1.0) -> float | 
     return result
 
 
-def whole(part: Part, default: str = "") -> int:
+def whole_number(part: Part, default: str = "") -> int:
     text = part.text(default)
     if not re.fullmatch(r"\d{1,9}", text, re.ASCII):
-        raise _unreadable(part, "a whole number")
+        raise _unreadable_error(part, "a whole number")
     return int(text)
 
 
 def percent(part: Part, default: str = "") -> float:
     text = part.text(default).removesuffix("%")
     if not re.fullmatch(_NUMBER, text, re.ASCII) or float(text) > 100:
-        raise _unreadable(part, "a percentage")
+        raise _unreadable_error(part, "a percentage")
     return float(text)
 
 
@@ -58,22 +58,22 @@ def share(part: Part, default: str = "") -> str:
 
 
 def size(part: Part, default: str = "", unit: int = 1, base: int = 1000) -> int:
-    """The bytes of a Kubernetes quantity such as `64Mi`, or of a number of `unit` bytes. `1k` is `base` bytes."""
+    """Reads the bytes of a quantity such as `64Mi`, or of a number of `unit` bytes. `1k` is `base` bytes."""
     match = _SIZE.fullmatch(part.text(default))
     if not match or (match[2] == "m" and base == 1000):  # milli, to Kubernetes
-        raise _unreadable(part, "a size")
+        raise _unreadable_error(part, "a size")
     number, prefix, binary, in_bytes = match.groups()
     if prefix:
         unit = (1024 if binary else base) ** ("kmgt".index(prefix.lower()) + 1)
     return int(float(number) * (1 if in_bytes else unit))
 
 
-def _unreadable(part: Part, what: str) -> NotKept:
+def _unreadable_error(part: Part, what: str) -> NotKept:
     return NotKept(f"{part.key} isn't {what}: {str(part.value)[:40]}." if part else f"{part.key} is missing.")
 
 
 def split_delay(key: str, delay: float, jitter: float) -> tuple[Json, str]:
-    """Parameters of `latency` and a note. Other tools delay one direction and chaosboard both, so each gets half."""
+    """Returns the parameters of `latency` and a note. chaosboard delays both directions, so each gets half."""
     params = {"delay": units.show(delay / 2, "duration")}
     if jitter:
         params["jitter"] = units.show(jitter / 2, "duration")
@@ -85,7 +85,7 @@ def split_delay(key: str, delay: float, jitter: float) -> tuple[Json, str]:
 
 
 def split_share(part: Part, default: str = "") -> tuple[Json, str]:
-    """The same for a share of packets: as many round trips are hit as before."""
+    """Splits a one-way share of packets over both directions, so as many round trips are hit. Adds a note."""
     one_way = percent(part, default) / 100
     each = math.floor((1 - math.sqrt(1 - one_way)) * 1e5 + 1e-6) / 1e5
     before, after = units.show(one_way, "share"), units.show(each, "share")

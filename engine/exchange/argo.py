@@ -34,8 +34,8 @@ _HOUSEKEEPING = re.compile(
 Values = dict[str, str]  # of the tags, by name
 
 
-def texts(workflow: Part) -> Iterator[str]:
-    """The resources that the workflow holds as texts."""
+def resource_texts(workflow: Part) -> Iterator[str]:
+    """Yields the resources that the workflow's templates hold as text."""
     for template in _spec(workflow)["templates"].items():
         yield from (part.value for part in _resources(template))
 
@@ -52,7 +52,7 @@ def _resources(template: Part) -> list[Part]:
 
 
 class Reader:
-    """`create` reads a resource that is created at a time. It returns when that is over, as the methods here do."""
+    """Reads an Argo workflow. `create` reads a resource created at a time, and returns when that is over."""
 
     def __init__(self, draft: Draft, create: Callable[[Part, float], float]) -> None:
         self.draft = draft
@@ -63,6 +63,7 @@ class Reader:
         self.characters = Allowance(document.MAX_CHARACTERS, "characters with its parameters")
 
     def read(self, workflow: Part, at: float) -> float:
+        """Adds the workflow's steps to the draft from the time `at`, and returns when they end."""
         workflow.named(workflow["kind"].name("Workflow")).skip(*BOOKKEEPING)
         spec = _spec(workflow)
         spec.skip(*OF_WORKFLOW)
@@ -85,7 +86,9 @@ class Reader:
             calls = [template["name"] for template in self.templates.values()]
         for call in calls:
             if spec["entrypoint"] or call.name() not in self.reached:
-                at = self._call(call, self._parameters(spec["arguments"], "inputs", self.globals), (), at)
+                at = self._read_template(
+                    call, self._parameters(spec["arguments"], "inputs", self.globals), (), at
+                )
         for name, template in self.templates.items():
             if name not in self.reached:
                 self.draft.note(template, "No imported step uses this template.")
@@ -97,20 +100,21 @@ class Reader:
             name, value = parameter["name"].name(), parameter.first("value", "default")
             parameter.skip("description", "enum")
             if value.value is not None and not isinstance(value.value, dict | list):
-                found[f"{scope}.parameters.{name}"] = self._filled(value.name(), values)
+                found[f"{scope}.parameters.{name}"] = self._fill_tags(value.name(), values)
         return found
 
-    def _filled(self, text: str, values: Values) -> str:
+    def _fill_tags(self, text: str, values: Values) -> str:
         def value_of(tag: re.Match[str]) -> str:
-            return self._counted(values.get(tag[1].strip(), tag[0]))
+            return self._spend_characters(values.get(tag[1].strip(), tag[0]))
 
-        return _TAG.sub(value_of, self._counted(text))
+        return _TAG.sub(value_of, self._spend_characters(text))
 
-    def _counted(self, text: str) -> str:
+    def _spend_characters(self, text: str) -> str:
         self.characters.spend(len(text))
         return text
 
-    def _call(self, call: Part, arguments: Values, way: tuple[str, ...], at: float) -> float:
+    def _read_template(self, call: Part, arguments: Values, way: tuple[str, ...], at: float) -> float:
+        """Reads the template that `call` names, and returns when it ends. `way` lists its callers."""
         name = call.name()
         if name not in self.templates:
             self.draft.note(call, f"There is no template {name or 'of that name'}.")
@@ -122,28 +126,30 @@ class Reader:
             return at
         template.skip(*OF_TEMPLATE)
         values = self.globals | self._parameters(template["inputs"], "inputs", self.globals) | arguments
-        with self.draft.reading(template, "Step"):
+        with self.draft.leave_out_on_error(template, "Step"):
             for group in template["steps"].items():
-                at = max((self._step(one, values, (*way, name), at) for one in group.items()), default=at)
-            at = self._tasks(template["dag"]["tasks"].items(), values, (*way, name), at)
+                at = max(
+                    (self._read_step(one, values, (*way, name), at) for one in group.items()), default=at
+                )
+            at = self._read_dag_tasks(template["dag"]["tasks"].items(), values, (*way, name), at)
             if pause := template["suspend"]["duration"]:
-                pause.fill = lambda value: self._filled(str(value), values)
+                pause.fill = lambda value: self._fill_tags(str(value), values)
                 at += amounts.seconds(pause)
             elif "suspend" in [entry.key for entry in template.entries()]:
                 raise NotKept("it waits until someone resumes the workflow.")
-            at = self._work(template, values, at)
+            at = self._read_own_work(template, values, at)
         return at
 
-    def _step(self, step: Part, values: Values, way: tuple[str, ...], at: float) -> float:
-        with self.draft.reading(step.named(step["name"].name(step.where)), "Step"):
+    def _read_step(self, step: Part, values: Values, way: tuple[str, ...], at: float) -> float:
+        with self.draft.leave_out_on_error(step.named(step["name"].name(step.where)), "Step"):
             if keys := [key for key in CONDITIONS if step[key]]:
                 raise NotKept(f"no equivalent for {', '.join(keys)}.")
-            return self._call(
+            return self._read_template(
                 step["template"], self._parameters(step["arguments"], "inputs", values), way, at
             )
         return at
 
-    def _tasks(self, tasks: list[Part], values: Values, way: tuple[str, ...], at: float) -> float:
+    def _read_dag_tasks(self, tasks: list[Part], values: Values, way: tuple[str, ...], at: float) -> float:
         named = {task["name"].name(): task for task in tasks}
         needs = {name: _dependencies(task) for name, task in named.items()}
         try:
@@ -154,16 +160,16 @@ class Reader:
             raise NotKept(f"can't follow the dependency {unknown[0]}.")
         ends: dict[str, float] = {}
         for name in order:
-            ends[name] = self._step(
+            ends[name] = self._read_step(
                 named[name], values, way, max((ends[one] for one in needs[name]), default=at)
             )
         return max(ends.values(), default=at)
 
-    def _work(self, template: Part, values: Values, at: float) -> float:
-        """What the template does itself: it creates resources, waits, or runs something else."""
+    def _read_own_work(self, template: Part, values: Values, at: float) -> float:
+        """Reads the resources that a template creates and the time that it waits, and returns when it ends."""
         container = template.first("container", "script")
         words = [word.name() for key in ("command", "args") for word in Part(container.value)[key].items()]
-        line = re.sub(r"^\S*sh -c ", "", " ".join(self._filled(" ".join(words), values).split()))
+        line = re.sub(r"^\S*sh -c ", "", " ".join(self._fill_tags(" ".join(words), values).split()))
         commands = [command.strip() for command in re.split(r"&&|;|\|", line)]
         resources = _resources(template)
         if template["resource"]["action"].text("create") not in ("create", "apply") or "delete -f" in line:
@@ -183,24 +189,24 @@ class Reader:
         return at
 
     def _documents(self, resource: Part, values: Values) -> list[Part]:
-        """Argo fills in its tags before anything reads the text as YAML."""
-        text = _TAG.sub(rf"{_OPEN}\1{_CLOSE}", self._filled(resource.filled(), values))
+        """Parses a resource's text, after filling in its tags as Argo does before anything reads the YAML."""
+        text = _TAG.sub(rf"{_OPEN}\1{_CLOSE}", self._fill_tags(resource.filled(), values))
         try:
             found = load_all(text, resource.line or 0)
         except BadInput as error:
             raise NotKept(f"can't read its resource: {error.problems[0].message.rstrip('.')}.") from None
-        return [Part(_with_tags(data), lines if resource.line else {}) for data, lines in found]
+        return [Part(_restore_tag_braces(data), lines if resource.line else {}) for data, lines in found]
 
 
 def _dependencies(task: Part) -> list[str]:
-    """A condition such as `a || b` stays one name, which no task has."""
+    """Returns the names of the tasks that a task needs. A condition such as `a || b` stays one unknown name."""
     both = (one.strip("() ").removesuffix(".Succeeded") for one in task["depends"].text().split("&&"))
     return [*task["dependencies"].texts(), *filter(None, both)]
 
 
-def _with_tags(value: Any) -> Any:
+def _restore_tag_braces(value: Any) -> Any:
     if isinstance(value, dict):
-        return {_with_tags(key): _with_tags(inner) for key, inner in value.items()}
+        return {_restore_tag_braces(key): _restore_tag_braces(inner) for key, inner in value.items()}
     if isinstance(value, list):
-        return [_with_tags(inner) for inner in value]
+        return [_restore_tag_braces(inner) for inner in value]
     return value.replace(_OPEN, "{{").replace(_CLOSE, "}}") if isinstance(value, str) else value

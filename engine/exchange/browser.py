@@ -63,7 +63,7 @@ def record(url: str, act: "Callable[[Page], object] | None" = None) -> Json:
 
 
 def find(*, headless: bool = False) -> str:
-    """The path of the browser. Raises Refused without the extra, a browser, or a display for its window."""
+    """Returns the browser's path. Raises Refused without the extra, a browser, or a display for its window."""
     chosen = os.environ.get(SETTING)
     names = [chosen] if chosen else [*["chromium-headless-shell"] * headless, *PROGRAMS]
     program = next(filter(None, map(shutil.which, names)), None)
@@ -120,7 +120,7 @@ def _open(page: "Page", url: str, *, attended: bool) -> None:
 
 @contextmanager
 def _interruption(*, catch: bool) -> Iterator[threading.Event]:
-    """Ctrl-C sets the event, because Playwright can't close its browser after a KeyboardInterrupt."""
+    """Yields an event that Ctrl-C sets, since Playwright can't close its browser after a KeyboardInterrupt."""
     interrupted = threading.Event()
     if not catch or threading.current_thread() is not threading.main_thread():
         yield interrupted

@@ -36,20 +36,20 @@ def read(resources: Sequence[Json | Part]) -> Draft:
     reader = _Reader(draft)
     for i, part in enumerate(parts):
         kind = part["kind"].name("resource")
-        with draft.reading(part.named(kind if len(parts) == 1 else f"{i}.{kind}")):
+        with draft.leave_out_on_error(part.named(kind if len(parts) == 1 else f"{i}.{kind}")):
             reader.read(part)
     return draft.close(*parts)
 
 
 def effect_of(resource: Mapping[str, Any] | Part, namespace: str = "") -> Begin | None:
-    """The fault that the resource injects; None for a kind that has no pods. Raises NotKept."""
+    """Returns the fault that the resource injects, or None for a kind that has no pods. Raises NotKept."""
     part = Part.of(resource)
     kind = part["kind"].text()
-    return _fault(kind, part["spec"], _home(part, namespace)) if _hits_pods(kind) else None
+    return _read_fault(kind, part["spec"], _read_namespace(part, namespace)) if _hits_pods(kind) else None
 
 
 def _hits_pods(kind: str) -> bool:
-    """Whether the fault chaos-mesh takes this kind."""
+    """Returns whether the fault `chaos-mesh` accepts this kind of resource."""
     try:
         build(FAULTS.get("chaos-mesh"), {"resource": {"kind": kind, "spec": {"action": ""}}})
     except BadInput:
@@ -57,19 +57,19 @@ def _hits_pods(kind: str) -> bool:
     return True
 
 
-def _home(resource: Part, namespace: str = "") -> str:
-    """The namespace of the resource, which is that of selectors without one."""
+def _read_namespace(resource: Part, namespace: str = "") -> str:
+    """Returns the resource's namespace, which selectors use by default. Raises NotKept if it is paused."""
     resource.skip(*BOOKKEEPING)
     if resource["metadata"]["annotations"][PAUSE].means("true"):
         raise NotKept(f"the annotation {PAUSE} pauses it.")
     return resource["metadata"]["namespace"].name(namespace)
 
 
-def _fault(kind: str, spec: Part, home: str) -> Begin:
+def _read_fault(kind: str, spec: Part, home: str) -> Begin:
     if not _hits_pods(kind):
         raise NotKept(f"no fault matches {kind or 'its type'}.")
     victim, nodes = _victims(spec, home)
-    lasts = amounts.lasting(spec["duration"], unit=None)
+    lasts = amounts.fault_duration(spec["duration"], unit=None)
     refuse(spec["remoteCluster"])
     action, cron = spec["action"].text(), spec["scheduler"]["cron"].name()
     note = f"Create a schedule for {cron} in chaosboard." if cron else ""
@@ -82,7 +82,7 @@ def _fault(kind: str, spec: Part, home: str) -> Begin:
         if not own.get("containerNames"):
             raise NotKept("containerNames is missing.")
         lasts = lasts or DEFAULT_DURATION  # it happens in a moment
-    outgoing = _outgoing(Part(own), home) if kind == "NetworkChaos" else None
+    outgoing = _read_outgoing_fault(Part(own), home) if kind == "NetworkChaos" else None
     if kind == "NetworkChaos" and spec["target"]:
         try:
             own["target"] = _peers(spec, victim, home)
@@ -96,11 +96,13 @@ def _fault(kind: str, spec: Part, home: str) -> Begin:
     return Begin("chaos-mesh", params, victim, nodes, lasts, note, outgoing=outgoing)
 
 
-def _outgoing(spec: Part, home: str) -> Outgoing | None:
-    """A NetworkChaos with a destination as a fault with `to`; None unless all of it has an equivalent."""
+def _read_outgoing_fault(spec: Part, home: str) -> Outgoing | None:
+    """Converts a NetworkChaos with a destination to a fault with `to`, or None unless all has an equivalent."""
     keys = [key for key in ("target", "externalTargets") if spec[key]]
     try:
-        fault, params, note = _on_calls(spec, spec["action"].text(), spec["direction"].text("to"))
+        fault, params, note = _convert_network_action(
+            spec, spec["action"].text(), spec["direction"].text("to")
+        )
         peers = Peers.read(", ".join(keys), spec["externalTargets"].texts())
         picked = _victims(spec["target"], home)[0] if spec["target"]["mode"].means("all") else None
         spec["device"].means("eth0")
@@ -110,8 +112,8 @@ def _outgoing(spec: Part, home: str) -> Outgoing | None:
     return Outgoing(fault, params, peers, picked, note, optional=True) if keys else None
 
 
-def _on_calls(spec: Part, action: str, direction: str) -> tuple[str, Json, str]:
-    """The fault, its parameters and a note. Raises NotKept."""
+def _convert_network_action(spec: Part, action: str, direction: str) -> tuple[str, Json, str]:
+    """Returns the fault, its parameters and a note for a NetworkChaos action. Raises NotKept."""
     values = spec[action]
     values["correlation"].means("0")
     if direction not in DIRECTIONS or action not in ("partition", "delay", "loss", "corrupt"):
@@ -128,7 +130,7 @@ def _on_calls(spec: Part, action: str, direction: str) -> tuple[str, Json, str]:
 
 
 def _peers(spec: Part, victim: Victim, home: str) -> Json:
-    """The `target` of a NetworkChaos. chaosboard looks up its addresses, in the namespace of the victim by default."""
+    """Returns the `target` of a NetworkChaos, with a namespace if the victim's would be the wrong default."""
     if spec["action"].text() != "partition" and spec["direction"].means("from", "both"):
         raise NotKept(f"direction {spec['direction'].text()} would change the pods of target too.")
     target = Part(spec["target"].take())
@@ -144,14 +146,14 @@ def _peers(spec: Part, victim: Victim, home: str) -> Json:
 
 
 def _victims(spec: Part, home: str) -> tuple[Victim, str]:
-    """The pods, and how many of them are hit."""
+    """Returns the pods that a spec selects, and how many of them are hit."""
     selector = spec["selector"]
     if named := selector["pods"].entries():  # Chaos Mesh then ignores the other keys
         victim = Victim.of([pods.pods(one.key, name=name) for one in named for name in one.texts()])
-        return victim, _nodes(spec, len(victim.each))
+        return victim, _node_count(spec, len(victim.each))
     terms = [
         pods.labels(selector["labelSelectors"]),
-        *map(_expression, selector["expressionSelectors"].items()),
+        *map(_label_expression, selector["expressionSelectors"].items()),
     ]
     name = selector["fieldSelectors"]["metadata.name"].text() if not any(terms) else ""
     for phase in selector["podPhaseSelectors"].items():
@@ -161,10 +163,10 @@ def _victims(spec: Part, home: str) -> tuple[Victim, str]:
         raise NotKept(f"can't limit it by podPhaseSelectors {', '.join(phases)}.")
     refuse(*selector.entries() or [selector])
     victim = Victim.of([pods.pods(one, ",".join(filter(None, terms)), name) for one in namespaces])
-    return victim, _nodes(spec, len(namespaces) if name else None)
+    return victim, _node_count(spec, len(namespaces) if name else None)
 
 
-def _expression(part: Part) -> str:
+def _label_expression(part: Part) -> str:
     key, operator, values = part["key"].text(), part["operator"].text(), ",".join(part["values"].texts())
     terms = {
         "In": f"{key} in ({values})",
@@ -177,13 +179,13 @@ def _expression(part: Part) -> str:
     return terms[operator]
 
 
-def _nodes(spec: Part, named: int | None) -> str:
-    """`named` is the number of pods, if the file lists them."""
+def _node_count(spec: Part, named: int | None) -> str:
+    """Converts `mode` and `value` to how many pods are hit. `named` is their number, if the file lists them."""
     mode = spec["mode"].text("one")
     if mode in ("one", "all"):
         return pods.count(named) if named and mode == "all" else mode
     if mode == "fixed":
-        return pods.count(min(amounts.whole(spec["value"]), named or 10**9))
+        return pods.count(min(amounts.whole_number(spec["value"]), named or 10**9))
     if mode not in ("fixed-percent", "random-max-percent"):
         raise NotKept(f"the mode {mode} is unknown.")
     if not (percent := amounts.percent(spec["value"])):
@@ -202,26 +204,27 @@ class _Reader:
         self.followed = Allowance(MAX_TEMPLATES, "steps of workflows")
 
     def read(self, resource: Part) -> None:
-        self.home = _home(resource)
-        self._of_kind(resource, resource["kind"].text(), resource["spec"], 0.0, math.inf)
+        self.home = _read_namespace(resource)
+        self._read_spec(resource, resource["kind"].text(), resource["spec"], 0.0, math.inf)
 
-    def _of_kind(self, owner: Part, kind: str, spec: Part, at: float, end: float) -> float:
+    def _read_spec(self, owner: Part, kind: str, spec: Part, at: float, end: float) -> float:
+        """Adds what a spec of this kind does between `at` and the deadline `end`, and returns when it is over."""
         if kind == "Workflow":
-            return self._workflow(owner, spec, at, end)
+            return self._read_workflow(owner, spec, at, end)
         if kind == "StatusCheck":
-            with self.draft.reading(owner, "Probe"):
-                self._status_check(owner, spec)
+            with self.draft.leave_out_on_error(owner, "Probe"):
+                self._read_status_check(owner, spec)
             return at
         if kind == "Schedule":
             spec.skip(*OF_SCHEDULE)
             inner = spec["type"].text()
             if inner == kind:
                 raise NotKept("a schedule can't start a schedule.")
-            over = self._of_kind(owner, inner, _embedded(spec, inner), at, end)
+            over = self._read_spec(owner, inner, _embedded_spec(spec, inner), at, end)
             why = f"The imported experiment runs only once. Create a schedule for {spec['schedule'].name()} in chaosboard."
             self.draft.leave_out(owner.where, why, spec["schedule"].line)
             return over
-        effect = _fault(kind, spec, self.home)
+        effect = _read_fault(kind, spec, self.home)
         if effect.seconds or end < math.inf:
             bounded = bool(owner["deadline"] or owner["duration"])  # else only a template around it ends it
             own = effect.seconds or (math.inf if bounded else DEFAULT_DURATION)
@@ -232,18 +235,18 @@ class _Reader:
         self.draft.add(step)
         return at + step.duration
 
-    def _workflow(self, owner: Part, spec: Part, at: float, end: float) -> float:
+    def _read_workflow(self, owner: Part, spec: Part, at: float, end: float) -> float:
         templates = {one["name"].name(): one for one in spec["templates"].items()}
         for name, template in templates.items():
             template.named(f"{owner.where}.{name}")
         reached: set[str] = set()
-        over = self._follow(templates, spec["entry"], (), reached, at, end)
+        over = self._read_template(templates, spec["entry"], (), reached, at, end)
         for name, template in templates.items():
             if name not in reached:
                 self.draft.note(template, "No imported step uses this template.")
         return over
 
-    def _follow(
+    def _read_template(
         self,
         templates: dict[str, Part],
         call: Part,
@@ -252,6 +255,7 @@ class _Reader:
         at: float,
         end: float,
     ) -> float:
+        """Reads the template that `call` names and its children, and returns when it is over."""
         name = call.name()
         self.followed.spend()
         if name not in templates:
@@ -263,27 +267,27 @@ class _Reader:
             self.draft.note(template, "The templates refer to each other in a loop.")
             return at
         over = at
-        with self.draft.reading(template, "Step"):
+        with self.draft.leave_out_on_error(template, "Step"):
             if at >= end:
                 raise NotKept("a deadline ends the workflow before it.")
             kind = template.first("templateType", "type").text()
-            if deadline := amounts.lasting(template.first("deadline", "duration"), unit=None):
+            if deadline := amounts.fault_duration(template.first("deadline", "duration"), unit=None):
                 end = min(end, at + deadline)
             if kind in ("Serial", "Parallel"):
                 for child in template["children"].items():
                     begin = over if kind == "Serial" else at
-                    over = max(over, self._follow(templates, child, (*way, name), reached, begin, end))
+                    over = max(over, self._read_template(templates, child, (*way, name), reached, begin, end))
             elif kind == "StatusCheck":
-                self._of_kind(template, kind, template["statusCheck"], at, end)
+                self._read_spec(template, kind, template["statusCheck"], at, end)
             elif kind == "Task":
                 raise NotKept("templates of type Task have no equivalent.")
             else:
                 over = end if deadline else at  # also where the fault is left out
                 if kind != "Suspend":
-                    over = max(over, self._of_kind(template, kind, _embedded(template, kind), at, end))
+                    over = max(over, self._read_spec(template, kind, _embedded_spec(template, kind), at, end))
         return over
 
-    def _status_check(self, owner: Part, check: Part) -> None:
+    def _read_status_check(self, owner: Part, check: Part) -> None:
         check.skip(*OF_STATUS_CHECK)
         check["type"].means("HTTP")
         check["mode"].means("Continuous")
@@ -294,6 +298,6 @@ class _Reader:
         self.draft.check(Check(name, url, params, amounts.seconds(check["timeoutSeconds"], "0") or None))
 
 
-def _embedded(holder: Part, kind: str) -> Part:
-    """The spec in a schedule or template, which stands there as `networkChaos` for a NetworkChaos."""
+def _embedded_spec(holder: Part, kind: str) -> Part:
+    """Returns the spec inside a schedule or template, such as `networkChaos` for a NetworkChaos."""
     return next((entry for entry in holder.entries() if entry.key.lower() == kind.lower()), holder[kind])

@@ -26,7 +26,7 @@ def is_one(data: object) -> bool:
 
 
 def read(data: Json | Part, environment: Mapping[str, str]) -> Draft:
-    """The draft of the experiment; `environment` fills the configuration that is read from variables."""
+    """Reads an experiment into a draft. `environment` fills the configuration that comes from variables."""
     experiment = Part.of(data)
     draft = Draft(experiment["title"].name("Chaos Toolkit experiment"))
     configuration = Configuration(experiment, environment)
@@ -61,16 +61,16 @@ class _Reader:
             if not activity["ref"]:
                 self.named.setdefault(activity["name"].name(), activity)
         for probe in probes:
-            with self.draft.reading(probe, "Probe"):
-                self._check(probe, steady=True)
+            with self.draft.leave_out_on_error(probe, "Probe"):
+                self._read_probe(probe, steady=True)
         for activity in method:
-            is_probe = "probe" in (activity["type"].value, self._resolved(activity)["type"].value)
-            with self.draft.reading(activity, "Probe" if is_probe else "Action"):
-                self._activity(activity, is_probe=is_probe)
+            is_probe = "probe" in (activity["type"].value, self._resolve_ref(activity)["type"].value)
+            with self.draft.leave_out_on_error(activity, "Probe" if is_probe else "Action"):
+                self._read_activity(activity, is_probe=is_probe)
         for rollback in rollbacks:
-            with self.draft.reading(rollback, "Rollback"):
-                self._rollback(rollback)
-        self.draft.steps = [self._until_now(step) for step in self.draft.steps]
+            with self.draft.leave_out_on_error(rollback, "Rollback"):
+                self._read_rollback(rollback)
+        self.draft.steps = [self._end_step_now(step) for step in self.draft.steps]
         if experiment["controls"]:
             self.draft.note(
                 experiment["controls"], "Chaos Toolkit controls can't be imported. Use abort conditions."
@@ -79,15 +79,15 @@ class _Reader:
             action.filled()
             self.draft.leave_out(step.where, f"Action left out: {_title(action)} has no rollback.", step.line)
 
-    def _resolved(self, activity: Part) -> Part:
-        """The activity, or the one that it refers to."""
+    def _resolve_ref(self, activity: Part) -> Part:
+        """Returns the activity that this one refers to, or else the activity itself."""
         return self.named.get(activity["ref"].name(), activity) if activity["ref"] else activity
 
     # Probes
 
-    def _check(self, raw: Part, *, steady: bool) -> None:
-        """A probe of the method is made all the time here, as those of the steady state are."""
-        probe = self._resolved(raw)
+    def _read_probe(self, raw: Part, *, steady: bool) -> None:
+        """Adds an HTTP probe to the draft. One in the method then runs all the time, like the steady state's."""
+        probe = self._resolve_ref(raw)
         if probe is not raw:
             if raw["tolerance"].value == probe["tolerance"].value:
                 raw.skip("tolerance")
@@ -108,12 +108,12 @@ class _Reader:
             self.draft.note(
                 provider["headers"], "Headers belong in the service's connection settings. Add them there."
             )
-        check = Check(_title(probe), host, params | self._expected(probe["tolerance"]), _timeout(probe))
+        check = Check(_title(probe), host, params | self._read_tolerance(probe["tolerance"]), _timeout(probe))
         if steady or check not in [replace(known, name=check.name) for known in self.draft.checks]:
             self.draft.check(check)
 
-    def _expected(self, tolerance: Part) -> Json:
-        """What the answer must be, as parameters of the probe."""
+    def _read_tolerance(self, tolerance: Part) -> Json:
+        """Converts a tolerance to the probe's parameters that say what the answer must be."""
         if not tolerance.entries():
             return urls.statuses(tolerance)
         kind = tolerance["type"].name("unknown")
@@ -131,49 +131,49 @@ class _Reader:
 
     # Actions
 
-    def _activity(self, raw: Part, *, is_probe: bool) -> None:
-        """The pauses of an activity in the background delay only that activity."""
-        activity, began = self._resolved(raw), self.now
+    def _read_activity(self, raw: Part, *, is_probe: bool) -> None:
+        """Reads a probe or action, and advances the time by its pauses unless it runs in the background."""
+        activity, began = self._resolve_ref(raw), self.now
         before, after = (amounts.seconds(activity["pauses"][key], "0") for key in ("before", "after"))
         background = activity["background"].text().lower() == "true"
         self.now += before
         try:
             if is_probe:
-                self._check(raw, steady=False)
+                self._read_probe(raw, steady=False)
             else:
-                self._action(raw, activity)
+                self._read_action(raw, activity)
         finally:
             self.now = began if background else self.now + after
 
-    def _action(self, raw: Part, action: Part) -> None:
+    def _read_action(self, raw: Part, action: Part) -> None:
         effect = _effect(action)
         if isinstance(effect, Wait):
             self.now += effect.seconds
         elif isinstance(effect, End):
-            self._end(raw, action, effect)
+            self._end_fault(raw, action, effect)
         elif isinstance(effect, Begin):
-            self._begin(raw, action, effect)
+            self._begin_fault(raw, action, effect)
         elif _package(action):
-            self.calls.append((Begin("action", _call(action)).step(raw, self.now), action))
+            self.calls.append((Begin("action", _function_params(action)).step(raw, self.now), action))
         else:
             raise NotKept(f"no fault matches {_title(action)}.")
 
-    def _begin(self, raw: Part, action: Part, effect: Begin) -> None:
-        if effect.waits and (timeout := amounts.lasting(action["provider"]["timeout"])):
+    def _begin_fault(self, raw: Part, action: Part, effect: Begin) -> None:
+        if effect.waits and (timeout := amounts.fault_duration(action["provider"]["timeout"])):
             effect = replace(effect, seconds=min(effect.seconds or timeout, timeout))
         if effect.fault == "scale":
-            self._stop(End(("scale",), effect.victim), SHORTEST)
+            self._stop_matching_faults(End(("scale",), effect.victim), SHORTEST)
         step = effect.step(raw, self.now)
         self.draft.add(step)
         if effect.waits:
             self.now += step.seconds or 0.0
 
-    def _end(self, raw: Part, action: Part, end: End, shortest: float | None = SHORTEST) -> None:
+    def _end_fault(self, raw: Part, action: Part, end: End, shortest: float | None = SHORTEST) -> None:
         action["provider"].skip("arguments")  # they name what is rolled back
-        if not self._stop(end, shortest):
+        if not self._stop_matching_faults(end, shortest):
             self.draft.note(raw, f"{_title(action)}: no fault to roll back.")
 
-    def _stop(self, end: End, shortest: float | None) -> bool:
+    def _stop_matching_faults(self, end: End, shortest: float | None) -> bool:
         """Ends the active faults that `end` rolls back. Returns whether it fits any fault."""
         found = [(i, step) for i, step in enumerate(self.draft.steps) if end.ends(step)]
         for i, step in found:
@@ -186,26 +186,29 @@ class _Reader:
                 self.draft.steps[i] = replace(step, seconds=min(shortest, step.seconds))
         return bool(found)
 
-    def _rollback(self, raw: Part) -> None:
-        """Faults carry their rollback here. Only for functions of extensions, the file must name it."""
-        rollback = self._resolved(raw)
+    def _read_rollback(self, raw: Part) -> None:
+        """Matches a rollback to its fault. Only a function of an extension needs it: faults have their own."""
+        rollback = self._resolve_ref(raw)
         effect = _effect(rollback)
         if isinstance(effect, Begin) and effect.victim:  # as in scaling up again, or a restart
             effect = End(("scale",) if effect.fault == "scale" else ("stop", "kill", "pause"), effect.victim)
         if isinstance(effect, End):
-            self._end(raw, rollback, effect, None)
+            self._end_fault(raw, rollback, effect, None)
             return
         package = _package(rollback) if effect is None else ""
         pair = next((pair for pair in self.calls if package and _package(pair[1]) == package), None)
         if pair is None:
             self.draft.note(raw, f"{_title(rollback)}: no fault to roll back.")
             return
-        undo = {f"rollback{key.removeprefix('action')}": value for key, value in _call(rollback, "_").items()}
+        undo = {
+            f"rollback{key.removeprefix('action')}": value
+            for key, value in _function_params(rollback, "_").items()
+        }
         self.draft.add(replace(pair[0], params={**pair[0].params, **undo}))
         self.calls.remove(pair)
 
-    def _until_now(self, step: Step) -> Step:
-        """The step, ended now if nothing else has ended it. What happens in a moment lasts no longer than usual."""
+    def _end_step_now(self, step: Step) -> Step:
+        """Ends the step now if nothing else has. An instant fault lasts no longer than the default."""
         lasted = self.now - step.at
         if step.seconds is not None or lasted <= 0:
             return step
@@ -223,8 +226,8 @@ def _effect(action: Part) -> Effect | None:
     return None
 
 
-def _call(activity: Part, prefix: str = "") -> Json:
-    """The function and its arguments, as parameters of the fault `action`."""
+def _function_params(activity: Part, prefix: str = "") -> Json:
+    """Returns the activity's function and its arguments, as parameters of the fault `action`."""
     provider = activity["provider"]
     arguments = provider["arguments"].filled() or {}
     if not isinstance(arguments, dict):
@@ -236,7 +239,7 @@ def _call(activity: Part, prefix: str = "") -> Json:
 
 
 def _package(activity: Part) -> str:
-    """The Python package of the function that is called; "" if none is."""
+    """Returns the Python package of the function that the activity calls, or "" if it calls none."""
     provider = activity["provider"]
     return provider["module"].name().partition(".")[0] if provider["type"].name() == "python" else ""
 
@@ -246,6 +249,6 @@ def _title(activity: Part) -> str:
 
 
 def _timeout(probe: Part) -> float | None:
-    """Two timeouts are one to connect and one to read."""
+    """Returns a probe's timeout in seconds. Two, to connect and to read, are added up."""
     given = probe["provider"]["timeout"] or probe["timeout"]
     return sum(amounts.seconds(one, "0") for one in given.items() or [given]) or None

@@ -18,7 +18,7 @@ from engine.target import Target
 
 
 def export(experiment: Experiment, target: Target, watched: Sequence[Target], state: Path) -> Json:
-    """The experiment for `chaos run` on this host. Raises BadInput where it is impossible on `target`.
+    """Returns the experiment for `chaos run` on this host. Raises BadInput if it can't run on `target`.
 
     It holds the whole document, so that it can be imported again as it was. `watched` are all other services that it names.
     """
@@ -39,23 +39,36 @@ def export(experiment: Experiment, target: Target, watched: Sequence[Target], st
         "steady-state-hypothesis": {
             "title": f"{target.name} is in steady state, and recovers as expected",
             "probes": [
-                {"type": "probe", "name": "expectations", "tolerance": 0, "provider": _calling("verify")}
+                {
+                    "type": "probe",
+                    "name": "expectations",
+                    "tolerance": 0,
+                    "provider": _engine_provider("verify"),
+                }
             ],
         },
-        "method": [{"type": "action", "name": _name(complete, target), "provider": _calling("inject")}],
-        "rollbacks": [{"type": "action", "name": "Roll back all faults", "provider": _calling("rollback")}],
+        "method": [
+            {
+                "type": "action",
+                "name": _describe_faults(complete, target),
+                "provider": _engine_provider("inject"),
+            }
+        ],
+        "rollbacks": [
+            {"type": "action", "name": "Roll back all faults", "provider": _engine_provider("rollback")}
+        ],
     }
 
 
 def original(data: Json) -> str:
-    """The chaosboard experiment in what `export` wrote, as YAML; "" in any other file."""
+    """Returns the YAML of the chaosboard experiment inside a file that `export` wrote, or else ""."""
     configuration = data.get("configuration")
     held = configuration.get("experiment") if isinstance(configuration, dict) else None
     return held if isinstance(held, str) and "chaosboard" in str(data.get("tags")) else ""
 
 
 def additions(experiment: Part) -> list[Problem]:
-    """What was added to a file that `export` wrote."""
+    """Returns a note for each thing that was added to a file that `export` wrote."""
     experiment.skip("title", "configuration.chaosboard", "configuration.state", "configuration.experiment")
     experiment.skip(*OF_EXPERIMENT)
     for section in (
@@ -69,13 +82,13 @@ def additions(experiment: Part) -> list[Problem]:
     return experiment.rest()
 
 
-def _name(experiment: Experiment, target: Target) -> str:
-    lines = [capitalize(step.announced(target)) for step in destinations.bound(experiment).faults]
+def _describe_faults(experiment: Experiment, target: Target) -> str:
+    lines = [capitalize(step.announced(target)) for step in destinations.bind_services(experiment).faults]
     return "; ".join(lines) or "No faults"
 
 
-def _calling(activity: str) -> Json:
-    """A process, which needs no module of chaosboard where Chaos Toolkit is installed.
+def _engine_provider(activity: str) -> Json:
+    """Returns a provider that runs the engine as a process, so Chaos Toolkit needs no module of chaosboard.
 
     With -P, Python ignores an `engine` in the current directory.
     """

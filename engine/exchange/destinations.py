@@ -24,7 +24,7 @@ class Peers:
 
     @classmethod
     def read(cls, keys: str, hosts: Sequence[str], ports: Sequence[str] = ()) -> "Peers":
-        """A host may have its port. Raises NotKept for a range, or for what is excluded."""
+        """Parses hosts, which may have a port, and ports. Raises NotKept for a range or an exclusion."""
         plain = [_ONE_ADDRESS.sub(r"\1", host) for host in hosts]
         addresses = [host for host in plain if re.fullmatch(r"[^:]+:\d+", host)]
         for port in (*ports, *(address.rpartition(":")[2] for address in addresses)):
@@ -41,7 +41,7 @@ class Peers:
     def to(
         self, caller: Target | None, services: Sequence[Target], picked: Sequence[Node]
     ) -> tuple[str, str]:
-        """The parameter, and a note on what it spares. Raises NotKept where no port is known.
+        """Returns the fault's `to` and a note on what it spares. Raises NotKept if no port is known.
 
         `picked` are further nodes of the services, which the file selects as pods.
         """
@@ -50,7 +50,11 @@ class Peers:
             *self.addresses,
             *(join_address(host, port) for host in self.hosts for port in self.ports),
         ]
-        found = {} if self.hosts and self.ports else {s.name: self._nodes(s, caller, picked) for s in others}
+        found = (
+            {}
+            if self.hosts and self.ports
+            else {s.name: self._matching_nodes(s, caller, picked) for s in others}
+        )
         whole = [s.name for s in others if s.nodes and len(found.get(s.name, ())) == len(s.nodes)]
         addresses += [node.address for nodes in found.values() for node in nodes if node.address]
         if not addresses:
@@ -65,7 +69,7 @@ class Peers:
             to = Destination(f"{first} and {len(more)} more" if more else first, tuple(addresses)).text()
         return to, f"{self.keys}: the imported fault hits only TCP calls to {Destination.read(to).name}."
 
-    def _nodes(self, service: Target, caller: Target | None, picked: Sequence[Node]) -> list[Node]:
+    def _matching_nodes(self, service: Target, caller: Target | None, picked: Sequence[Node]) -> list[Node]:
         nodes = [node for node in service.nodes if node.address]
         if self.ports:
             called = caller is not None and service.name in caller.depends_on
@@ -74,7 +78,7 @@ class Peers:
 
 
 def _names(service: Target, node: Node) -> set[str]:
-    """By which callers know the node: also that of its service, as in Compose and in Kubernetes."""
+    """Returns the names by which callers know the node, including its service's in Compose and Kubernetes."""
     names = {service.name, split_address(node.address)[0]}
     if node.control == "kubernetes":
         name = f"{service.name}.{node.control_params.get('namespace', 'default')}"

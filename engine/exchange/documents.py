@@ -14,7 +14,10 @@ _CONTENT = re.compile(r"^[ \t]*(?!\.\.\.\s*$)[^#%\s]", re.MULTILINE)
 
 
 def load_all(text: str, before: int = 0) -> list[tuple[Any, Lines]]:
-    """`before` is the number of lines above the text in its file. Raises BadInput."""
+    """Parses each document of a text, with its line numbers. Raises BadInput.
+
+    `before` is the number of lines above the text in its file.
+    """
     text = text.removeprefix("\ufeff")
     if len(text) > document.MAX_CHARACTERS:
         document.load(text)  # refuses it

@@ -43,6 +43,7 @@ class Victim:
 
     @staticmethod
     def of(victims: Sequence["Victim"]) -> "Victim":
+        """Combines victims into one that holds the rest as `others`. Raises NotKept for none or too many."""
         if not 0 < len(victims) <= MAX_ENTRIES:
             raise NotKept(f"it has {len(victims):,} targets.")
         return replace(victims[0], others=tuple(victims[1:]))
@@ -53,10 +54,11 @@ class Victim:
 
     @property
     def container(self) -> str:
-        """The container of a pod, if the file names one."""
+        """Returns the container of a pod, or "" if the file names none."""
         return str(self.params.get("container", "")) if self.driver == "kubernetes" else ""
 
     def within(self, container: str) -> "Victim":
+        """Returns the same victims, narrowed to this container of each pod."""
         more = {"container": container} if container else {}
         return Victim.of([replace(one, params={**one.params, **more}) for one in self.each])
 
@@ -68,9 +70,9 @@ class Victim:
         return set(map(repr, self.each))
 
     def is_node(self, node: Node) -> bool:
-        return self._is(node) or any(other._is(node) for other in self.others)
+        return self._matches_node(node) or any(other._matches_node(node) for other in self.others)
 
-    def _is(self, node: Node) -> bool:
+    def _matches_node(self, node: Node) -> bool:
         if not self.driver or not node.control:
             return node.name == self.name
         own, theirs = dict(self.params), node.control_params
@@ -80,7 +82,7 @@ class Victim:
                 {"namespace": "default", "pod": node.name, **theirs},
             )
             own.pop("index", None)
-            if not _terms(own.pop("selector", "")) <= _terms(theirs.get("selector", "")):
+            if not _selector_terms(own.pop("selector", "")) <= _selector_terms(theirs.get("selector", "")):
                 return False
         return node.control == self.driver and all(theirs.get(key) == value for key, value in own.items())
 
@@ -95,7 +97,7 @@ class Victim:
         return f"{container}{pods} in namespace {self.params.get('namespace', 'default')}"
 
 
-def _terms(selector: str) -> set[str]:
+def _selector_terms(selector: str) -> set[str]:
     return {"".join(term.split()).replace("==", "=") for term in _TERM.findall(selector)}
 
 
@@ -144,7 +146,7 @@ class Step:
         return self.seconds or DEFAULT_DURATION
 
     def overlaps(self, other: "Step") -> bool:
-        """Whether both may hit the same node at the same time."""
+        """Returns whether both steps may hit the same node at the same time."""
         together = self.at < other.at + other.duration and other.at < self.at + self.duration
         return together and (not (self.victim and other.victim) or self.victim.shares(other.victim))
 
@@ -168,13 +170,13 @@ class Draft:
         self.left_out.append(Problem(where, why, line))
 
     def note(self, part: Part, why: str) -> None:
-        """Lists the part as a whole, which accounts for its variables too."""
+        """Lists a whole part of the file as left out, which accounts for its variables too."""
         part.filled()
         self.leave_out(part.where, why, part.line)
 
     @contextmanager
-    def reading(self, part: Part, what: str = "Fault") -> Iterator[None]:
-        """Leaves the part out where its reader raises NotKept."""
+    def leave_out_on_error(self, part: Part, what: str = "Fault") -> Iterator[None]:
+        """Wraps the reading of a part, and lists the part as left out if that raises NotKept."""
         self._read.spend()
         try:
             yield
@@ -182,19 +184,19 @@ class Draft:
             self.note(part, f"{what} left out: {error}")
 
     def add(self, step: Step) -> None:
-        """Raises NotKept for a fault that chaosboard would refuse."""
+        """Adds a fault to the draft. Raises NotKept for one that chaosboard would refuse."""
         if max(step.at, step.duration) > MAX_DURATION:
             raise NotKept(f"it begins or lasts beyond {MAX_DURATION / 3600:g} hours.")
         for fault in (step, step.outgoing or step):
-            _check(FAULTS.get(fault.fault), fault.params)
+            _validate_params(FAULTS.get(fault.fault), fault.params)
         self._faults.spend()
         self._victims.spend(len(step.victim.each) if step.victim else 0)
         self._characters.spend(len(str(step)))
         self.steps.append(step)
 
     def check(self, check: Check) -> None:
-        """Raises NotKept for a probe that chaosboard would refuse."""
-        _check(PROBES.get("http"), check.params)
+        """Adds a probe to the draft. Raises NotKept for one that chaosboard would refuse."""
+        _validate_params(PROBES.get("http"), check.params)
         self._probes.spend()
         self.checks.append(check)
 
@@ -219,7 +221,7 @@ class Draft:
         return self
 
 
-def _check(cls: type, params: Json) -> None:
+def _validate_params(cls: type, params: Json) -> None:
     try:
         build(cls, params)
     except BadInput as error:

@@ -64,5 +64,5 @@ Effect = Begin | End | Wait
 
 
 def mapping(value: Any) -> Json:
-    """The value, or an empty mapping where the file has something else in its place."""
+    """Returns the value if it is a mapping, and otherwise an empty one."""
     return value if isinstance(value, dict) else {}

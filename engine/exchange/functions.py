@@ -17,7 +17,7 @@ NETWORK = ("latency", "loss", "corrupt", "duplicate", "bandwidth", "partition", 
 
 
 def effect_of(module: str, function: str, arguments: Arguments | Part) -> Effect | None:
-    """What the function does; None if chaosboard has no fault for it. Raises NotKept.
+    """Returns what an extension's function does, or None if chaosboard has no fault for it. Raises NotKept.
 
     Several extensions have the same actions for machines, so these are known by the name of the function alone.
     """
@@ -32,25 +32,25 @@ def effect_of(module: str, function: str, arguments: Arguments | Part) -> Effect
 # Kubernetes
 
 
-def _pods(arguments: Part) -> Victim:
+def _selected_pods(arguments: Part) -> Victim:
     selector = pods.labels(arguments.first("label_selector", "label_selectors"))
     refuse(arguments["name_pattern"], arguments["name"])
     return pods.pods(arguments.first("ns", "namespace").text(), selector)
 
 
-def _how_many(arguments: Part) -> str:
+def _pod_count(arguments: Part) -> str:
     arguments["rand"].means("true")
     if arguments["all"].text().lower() == "true":
         return "all"
     mode = arguments["mode"].text("fixed")
     if mode not in ("fixed", "percentage"):
         raise NotKept(f"the mode {mode} is unknown.")
-    quantity = amounts.whole(arguments["qty"], "1")
+    quantity = amounts.whole_number(arguments["qty"], "1")
     return f"{min(quantity, 100)}%" if mode == "percentage" and quantity else pods.count(quantity)
 
 
 def _terminate_pods(arguments: Part) -> Effect:
-    return Begin(*pods.deletion(arguments["grace_period"]), _pods(arguments), _how_many(arguments))
+    return Begin(*pods.deletion(arguments["grace_period"]), _selected_pods(arguments), _pod_count(arguments))
 
 
 def _kill_microservice(arguments: Part) -> Effect:
@@ -61,12 +61,12 @@ def _kill_microservice(arguments: Part) -> Effect:
     return Begin("kill", {"signal": "TERM"}, pods.pods(arguments["ns"].text(), selector), note=note)
 
 
-def _scale(kind: str) -> Reader:
+def _scale_reader(kind: str) -> Reader:
     def read(arguments: Part) -> Effect:
         if not (name := arguments["name"].text()):
             raise NotKept("name is missing.")
         victim = pods.pods(arguments["ns"].text(), workload=f"{kind}/{name}")
-        return Begin("scale", {"replicas": amounts.whole(arguments["replicas"])}, victim)
+        return Begin("scale", {"replicas": amounts.whole_number(arguments["replicas"])}, victim)
 
     return read
 
@@ -77,15 +77,15 @@ def _exec_in_pods(arguments: Part) -> Effect:
     if not words:
         raise NotKept("cmd is missing.")
     params: Json = {"command": words, "needs_no_undo": True}
-    if timeout := amounts.lasting(arguments["request_timeout"]):
+    if timeout := amounts.fault_duration(arguments["request_timeout"]):
         params["within"] = units.show(timeout, "duration")
-    victim = _pods(arguments).within(arguments["container_name"].text())
+    victim = _selected_pods(arguments).within(arguments["container_name"].text())
     note = "Add an undo command if the command leaves anything behind."
-    return Begin("exec", params, victim, _how_many(arguments), note=note)
+    return Begin("exec", params, victim, _pod_count(arguments), note=note)
 
 
-def _cordon(params: Json) -> Reader:
-    """chaosboard finds a Kubernetes node only by a pod on it."""
+def _cordon_reader(params: Json) -> Reader:
+    """Returns a reader of an action that cordons a Kubernetes node, which is found only by a pod on it."""
 
     def read(arguments: Part) -> Effect:
         refuse(arguments["name"], arguments["label_selector"])
@@ -98,7 +98,7 @@ def _cordon(params: Json) -> Reader:
 
 
 def _deny_ingress(arguments: Part) -> Effect:
-    return Begin("partition", {"direction": "to-node"}, _pods(arguments), "all", name="ingress")
+    return Begin("partition", {"direction": "to-node"}, _selected_pods(arguments), "all", name="ingress")
 
 
 def _deny_egress(arguments: Part) -> Effect:
@@ -106,7 +106,7 @@ def _deny_egress(arguments: Part) -> Effect:
 
 
 def _custom_object(arguments: Part) -> Effect | None:
-    """A resource of Chaos Mesh, created as it is."""
+    """Reads an action that creates a Chaos Mesh resource. Returns None for any other object."""
     resource = arguments["resource"]
     effect = chaos_mesh.effect_of(resource, arguments["ns"].text()) if resource.entries() else None
     if effect is None:
@@ -118,13 +118,13 @@ def _custom_object(arguments: Part) -> Effect | None:
 # Toxiproxy
 
 
-def _proxy(arguments: Part) -> Victim | None:
+def _proxy_victim(arguments: Part) -> Victim | None:
     name = arguments.first("for_proxy", "proxy_name", "name").text()
     return Victim(name, "toxiproxy", {"proxy": name}) if name else None
 
 
-def _toxic(kind: str) -> Reader:
-    """With `kind` empty, the type of the toxic and its attributes are among the arguments."""
+def _toxic_reader(kind: str) -> Reader:
+    """Returns a reader of a Toxiproxy toxic. With `kind` empty, the arguments name its type."""
 
     def read(arguments: Part) -> Effect | None:
         reader = TOXICS.get(kind or arguments.first("toxic_type", "type").text())
@@ -140,7 +140,7 @@ def _toxic(kind: str) -> Reader:
             effect = replace(
                 effect, note=f"The imported fault limits traffic in both directions, not only {stream}."
             )
-        return replace(effect, victim=_proxy(arguments), name=arguments["toxic_name"].text())
+        return replace(effect, victim=_proxy_victim(arguments), name=arguments["toxic_name"].text())
 
     return read
 
@@ -154,9 +154,9 @@ def _latency(values: Part, default: str = "") -> Begin:
 
 TOXICS: dict[str, Callable[[Part], Begin]] = {
     "latency": _latency,
-    "bandwidth": lambda a: Begin("bandwidth", {"rate": f"{amounts.whole(a['rate'])}kB"}),
+    "bandwidth": lambda a: Begin("bandwidth", {"rate": f"{amounts.whole_number(a['rate'])}kB"}),
     "limit_data": lambda a: Begin(
-        "limit-data", {"size": f"{amounts.whole(a.first('bytes', 'bytes_limit'))}B"}
+        "limit-data", {"size": f"{amounts.whole_number(a.first('bytes', 'bytes_limit'))}B"}
     ),
     "reset_peer": lambda a: Begin(
         "reset", {"after": units.show(amounts.seconds(a["timeout"], "0", 1e-3), "duration")}
@@ -168,7 +168,7 @@ TOXICS: dict[str, Callable[[Part], Begin]] = {
 # Istio
 
 
-def _http(fault: str, params: Callable[[Part], Json]) -> Reader:
+def _istio_reader(fault: str, params: Callable[[Part], Json]) -> Reader:
     def read(arguments: Part) -> Effect:
         arguments.skip("version")
         service = arguments["virtual_service_name"].text()
@@ -184,12 +184,12 @@ def _http(fault: str, params: Callable[[Part], Json]) -> Reader:
 # Machines
 
 
-def _lasting(begin: Callable[[Part], Begin]) -> Reader:
-    """An action on machines, which ends by itself. The extensions differ, so any unknown argument may narrow it."""
+def _machine_reader(begin: Callable[[Part], Begin]) -> Reader:
+    """Returns a reader of a machine action that ends by itself. It refuses unknown arguments, which may narrow it."""
 
     def read(arguments: Part) -> Effect:
         effect = begin(arguments)
-        lasts = amounts.lasting(arguments.first("execution_duration", "duration"))
+        lasts = amounts.fault_duration(arguments.first("execution_duration", "duration"))
         named = [Victim(name, "", {}) for name in dict.fromkeys(arguments["instance_ids"].texts())]
         arguments["device"].means("eth0")
         refuse(*(one for one in arguments.entries() if one.key not in ("ratio", "timeout")))
@@ -199,20 +199,20 @@ def _lasting(begin: Callable[[Part], Begin]) -> Reader:
     return read
 
 
-def _packets(fault: str, key: str) -> Reader:
+def _packet_share_reader(fault: str, key: str) -> Reader:
     def begin(arguments: Part) -> Begin:
         params, note = amounts.split_share(arguments[key])
         return Begin(fault, params, note=note)
 
-    return _lasting(begin)
+    return _machine_reader(begin)
 
 
 def _size(arguments: Part, default: str = "") -> str:
     return units.show(amounts.size(arguments["size"], default, amounts.MIB, base=1024), "size")
 
 
-def _end(*faults: str, name: str = "") -> Reader:
-    """`name` is the argument that says which fault."""
+def _end_reader(*faults: str, name: str = "") -> Reader:
+    """Returns a reader of an action that ends these faults. `name` is the argument that says which one."""
     return lambda arguments: End(faults, name=arguments[name].name())
 
 
@@ -225,47 +225,47 @@ KNOWN: dict[tuple[str, str], Reader] = {
     ("chaosk8s", "delete_pods"): _terminate_pods,
     ("chaosk8s", "kill_microservice"): _kill_microservice,
     ("chaosk8s", "exec_in_pods"): _exec_in_pods,
-    ("chaosk8s", "scale_deployment"): _scale("deployment"),
-    ("chaosk8s", "scale_microservice"): _scale("deployment"),
-    ("chaosk8s", "scale_statefulset"): _scale("statefulset"),
-    ("chaosk8s", "cordon_node"): _cordon({}),
-    ("chaosk8s", "drain_nodes"): _cordon({"drain": True}),
-    ("chaosk8s", "uncordon_node"): _end("cordon"),
+    ("chaosk8s", "scale_deployment"): _scale_reader("deployment"),
+    ("chaosk8s", "scale_microservice"): _scale_reader("deployment"),
+    ("chaosk8s", "scale_statefulset"): _scale_reader("statefulset"),
+    ("chaosk8s", "cordon_node"): _cordon_reader({}),
+    ("chaosk8s", "drain_nodes"): _cordon_reader({"drain": True}),
+    ("chaosk8s", "uncordon_node"): _end_reader("cordon"),
     ("chaosk8s", "deny_all_ingress"): _deny_ingress,
     ("chaosk8s", "deny_all_egress"): _deny_egress,
     ("chaosk8s", "remove_deny_all_ingress"): lambda a: End(("partition",), name="ingress"),
-    ("chaosk8s", "remove_deny_all_egress"): _end(),
+    ("chaosk8s", "remove_deny_all_egress"): _end_reader(),
     ("chaosk8s", "create_custom_object"): _custom_object,
-    ("chaosk8s", "delete_custom_object"): _end("chaos-mesh", "kill", "stop", name="name"),
-    ("chaostoxi", "create_toxic"): _toxic(""),
-    ("chaostoxi", "create_latency_toxic"): _toxic("latency"),
-    ("chaostoxi", "create_bandwith_degradation_toxic"): _toxic("bandwidth"),
-    ("chaostoxi", "create_limiter_toxic"): _toxic("limit_data"),
-    ("chaostoxi", "create_timeout_toxic"): _toxic("timeout"),
-    ("chaostoxi", "disable_proxy"): lambda a: Begin("partition", victim=_proxy(a), name="proxy"),
-    ("chaostoxi", "enable_proxy"): lambda a: End(("partition",), _proxy(a), "proxy"),
-    ("chaostoxi", "delete_toxic"): lambda a: End(NETWORK, _proxy(a), a["toxic_name"].text()),
-    ("chaostoxi", "reset"): _end(*NETWORK),
-    ("chaosistio", "add_delay_fault"): _http(
+    ("chaosk8s", "delete_custom_object"): _end_reader("chaos-mesh", "kill", "stop", name="name"),
+    ("chaostoxi", "create_toxic"): _toxic_reader(""),
+    ("chaostoxi", "create_latency_toxic"): _toxic_reader("latency"),
+    ("chaostoxi", "create_bandwith_degradation_toxic"): _toxic_reader("bandwidth"),
+    ("chaostoxi", "create_limiter_toxic"): _toxic_reader("limit_data"),
+    ("chaostoxi", "create_timeout_toxic"): _toxic_reader("timeout"),
+    ("chaostoxi", "disable_proxy"): lambda a: Begin("partition", victim=_proxy_victim(a), name="proxy"),
+    ("chaostoxi", "enable_proxy"): lambda a: End(("partition",), _proxy_victim(a), "proxy"),
+    ("chaostoxi", "delete_toxic"): lambda a: End(NETWORK, _proxy_victim(a), a["toxic_name"].text()),
+    ("chaostoxi", "reset"): _end_reader(*NETWORK),
+    ("chaosistio", "add_delay_fault"): _istio_reader(
         "http-delay", lambda a: {"delay": units.show(amounts.seconds(a["fixed_delay"]), "duration")}
     ),
-    ("chaosistio", "add_abort_fault"): _http(
-        "http-abort", lambda a: {"status": amounts.whole(a["http_status"])}
+    ("chaosistio", "add_abort_fault"): _istio_reader(
+        "http-abort", lambda a: {"status": amounts.whole_number(a["http_status"])}
     ),
-    ("chaosistio", "remove_delay_fault"): _end("http-delay", name="virtual_service_name"),
-    ("chaosistio", "remove_abort_fault"): _end("http-abort", name="virtual_service_name"),
+    ("chaosistio", "remove_delay_fault"): _end_reader("http-delay", name="virtual_service_name"),
+    ("chaosistio", "remove_abort_fault"): _end_reader("http-abort", name="virtual_service_name"),
     ("chaosreliably", "pause_execution"): _wait,
     ("time", "sleep"): _wait,
 }
 MACHINE: dict[str, Reader] = {
-    "network_latency": _lasting(lambda a: _latency(a, "200")),
-    "network_loss": _packets("loss", "loss_ratio"),
-    "network_corruption": _packets("corrupt", "corruption_ratio"),
-    "burn_cpu": _lasting(lambda a: Begin("cpu")),
-    "stress_cpu": _lasting(lambda a: Begin("cpu")),
-    "burn_io": _lasting(lambda a: Begin("io", {"directory": "/tmp"})),
-    "fill_disk": _lasting(
+    "network_latency": _machine_reader(lambda a: _latency(a, "200")),
+    "network_loss": _packet_share_reader("loss", "loss_ratio"),
+    "network_corruption": _packet_share_reader("corrupt", "corruption_ratio"),
+    "burn_cpu": _machine_reader(lambda a: Begin("cpu")),
+    "stress_cpu": _machine_reader(lambda a: Begin("cpu")),
+    "burn_io": _machine_reader(lambda a: Begin("io", {"directory": "/tmp"})),
+    "fill_disk": _machine_reader(
         lambda a: Begin("disk-fill", {"directory": a["path"].text("/tmp"), "size": _size(a, "1000")})
     ),
-    "stress_memory": _lasting(lambda a: Begin("memory", {"size": _size(a)})),
+    "stress_memory": _machine_reader(lambda a: Begin("memory", {"size": _size(a)})),
 }

@@ -13,8 +13,8 @@ from engine.formats.json_object import Json
 SHARES = ("loss", "corrupt", "duplicate")
 
 
-def tc(options: Part, plain: Sequence[str]) -> Effect | None:
-    """`tc qdisc add dev eth0 root netem delay 100ms 10ms`"""
+def read_tc(options: Part, plain: Sequence[str]) -> Effect | None:
+    """Reads a command such as `tc qdisc add dev eth0 root netem delay 100ms 10ms`."""
     if "del" in plain[:3] or "delete" in plain[:3]:
         return End(("latency", *SHARES, "bandwidth"))
     if "netem" not in plain:
@@ -47,8 +47,8 @@ def tc(options: Part, plain: Sequence[str]) -> Effect | None:
     return Begin("latency" if fault == "delay" else fault, params, note=note.strip())
 
 
-def iptables(options: Part, plain: Sequence[str]) -> Effect | None:
-    """`iptables -A OUTPUT -p tcp -d db --dport 5432 -j DROP`"""
+def read_iptables(options: Part, plain: Sequence[str]) -> Effect | None:
+    """Reads a command such as `iptables -A OUTPUT -p tcp -d db --dport 5432 -j DROP`."""
     host = options.first("-d", "--destination").text()
     ports = [word for word in plain if word.isdecimal()][-1:] if options["--dport"].text() else []
     name = " ".join([host, *ports])
@@ -66,8 +66,8 @@ def iptables(options: Part, plain: Sequence[str]) -> Effect | None:
     return Begin("partition", params, note=note, name=name, outgoing=outgoing)
 
 
-def stress(options: Part, plain: Sequence[str]) -> Effect | None:
-    """`stress-ng --cpu 4 --timeout 60s`. Of several kinds of load, the first of memory, disk and CPU is taken."""
+def read_stress(options: Part, plain: Sequence[str]) -> Effect | None:
+    """Reads a command such as `stress-ng --cpu 4`. Of several loads, it takes memory, else disk, else CPU."""
     options.skip("-v", "--verbose", "-q", "--quiet", "--metrics", "--metrics-brief", "--vm-keep")
     params: Json
     if options.first("--vm", "-m").text():
@@ -75,17 +75,17 @@ def stress(options: Part, plain: Sequence[str]) -> Effect | None:
     elif writers := options.first("--hdd", "-d"):
         fault, params = (
             "io",
-            {"directory": options["--temp-path"].text("/tmp"), "writers": amounts.whole(writers)},
+            {"directory": options["--temp-path"].text("/tmp"), "writers": amounts.whole_number(writers)},
         )
         if options["--hdd-bytes"]:  # stress-ng shares it among the writers
             params["file_size"] = _size(options["--hdd-bytes"], "", max(params["writers"], 1))
     elif cores := options.first("--cpu", "-c"):
-        fault, params = "cpu", {"workers": workers} if (workers := amounts.whole(cores)) else {}
+        fault, params = "cpu", {"workers": workers} if (workers := amounts.whole_number(cores)) else {}
         if load := options.first("--cpu-load", "-l"):
             params["load"] = amounts.share(load)
     else:
         return None
-    lasts = amounts.lasting(options.first("--timeout", "-t"))
+    lasts = amounts.fault_duration(options.first("--timeout", "-t"))
     more = [f"{option.key} {option.name()}" for option in [*options.unread()] if option.key in _LOADS]
     note = (
         f"Only the fault {fault} is imported. No equivalent for {' '.join([*more, *plain])}."

@@ -50,10 +50,12 @@ OF_DEFINITION = (
 
 
 def is_one(data: object) -> bool:
-    """A resource of Litmus, or a workflow with one among its artifacts."""
+    """Returns whether the data is a Litmus resource, or a workflow with one among its artifacts."""
     if not isinstance(data, Mapping):
         return False
-    return str(data.get("apiVersion")).startswith(GROUP) or any(map(ENGINE.search, argo.texts(Part(data))))
+    return str(data.get("apiVersion")).startswith(GROUP) or any(
+        map(ENGINE.search, argo.resource_texts(Part(data)))
+    )
 
 
 def read(resources: Sequence[Json | Part]) -> Draft:
@@ -75,7 +77,7 @@ class _Reader:
         self.definitions: dict[str, Part] = {}  # the ChaosExperiments, by name
         self.unused: dict[int, Part] = {}  # those of them that no engine has used so far
         self.accounted: set[str] = set()  # names of those whose unread keys are listed
-        self.workflows = argo.Reader(draft, self.embedded)
+        self.workflows = argo.Reader(draft, self.read_resource)
 
     def close(self) -> Draft:
         for definition in self.unused.values():
@@ -88,9 +90,10 @@ class _Reader:
         if not resource["apiVersion"].name().startswith(GROUP):
             self.documents.append(resource)
             return self.workflows.read(resource, at)
-        return self.embedded(resource, at)
+        return self.read_resource(resource, at)
 
-    def embedded(self, resource: Part, at: float) -> float:
+    def read_resource(self, resource: Part, at: float) -> float:
+        """Adds the faults of a Litmus resource from the time `at`, and returns the time at which they end."""
         self.documents.append(resource)
         resource.skip(*BOOKKEEPING)
         kind, name = (
@@ -101,12 +104,12 @@ class _Reader:
         if kind == "ChaosExperiment":
             self.definitions[name] = self.unused[id(resource)] = resource
         elif kind == "ChaosEngine":
-            return self._engine(resource, at)
+            return self._read_engine(resource, at)
         else:
             self.draft.note(resource, "Not a ChaosEngine.")
         return at
 
-    def _engine(self, engine: Part, at: float) -> float:
+    def _read_engine(self, engine: Part, at: float) -> float:
         spec = engine["spec"]
         spec.skip(*OF_ENGINE)
         spec["annotationCheck"].means("false")
@@ -122,19 +125,19 @@ class _Reader:
             name = experiment["name"].name("experiment")
             experiment.named(name)
             for probe in experiment["spec"]["probe"].items():
-                with self.draft.reading(probe.named(probe["name"].name(f"{name}.probe")), "Probe"):
-                    self._probe(probe)
+                with self.draft.leave_out_on_error(probe.named(probe["name"].name(f"{name}.probe")), "Probe"):
+                    self._read_probe(probe)
                 self.documents.append(probe)  # also where its fault is left out
             definition = self.definitions.get(name, Part(None))
             self.unused.pop(id(definition), None)
             definition.skip()
-            with self.draft.reading(experiment):
-                at = self._experiment(engine, experiment, definition.again(), at)
+            with self.draft.leave_out_on_error(experiment):
+                at = self._read_experiment(engine, experiment, definition.fresh_copy(), at)
         if spec["experiments"].items() and len(self.draft.steps) == before:
             spec.skip("appinfo", "selectors", "engineState")  # they belong to the faults that were left out
         return at
 
-    def _experiment(self, engine: Part, experiment: Part, definition: Part, at: float) -> float:
+    def _read_experiment(self, engine: Part, experiment: Part, definition: Part, at: float) -> float:
         name = experiment.where
         if (kind := KINDS.get(name.replace("_", "-"))) is None:
             raise NotKept("no fault matches it.")
@@ -151,14 +154,14 @@ class _Reader:
             defined["env"].named(f"{name}.env"), components["env"].named(f"{name}.env")
         )
         ramp = amounts.seconds(env["RAMP_TIME"], "0")
-        step = _fault(kind, engine, env).step(experiment, at + ramp)
+        step = _read_fault(kind, engine, env).step(experiment, at + ramp)
         self.draft.add(step)
         self.documents.append(defined["env"] if name in self.accounted else definition)
         if definition:
             self.accounted.add(name)
         return step.at + step.duration + ramp
 
-    def _probe(self, probe: Part) -> None:
+    def _read_probe(self, probe: Part) -> None:
         inputs, properties = probe["httpProbe/inputs"], probe["runProperties"]
         if probe["type"].text("httpProbe") != "httpProbe" or "get" not in [
             m.key for m in inputs["method"].entries()
@@ -175,7 +178,7 @@ class _Reader:
         )
 
 
-def _fault(kind: Kind, engine: Part, env: litmus_faults.Environment) -> Begin:
+def _read_fault(kind: Kind, engine: Part, env: litmus_faults.Environment) -> Begin:
     params = kind.params(env)
     victim, nodes = _victims(kind, engine, env)
     if kind.scope == "container":
@@ -188,12 +191,12 @@ def _fault(kind: Kind, engine: Part, env: litmus_faults.Environment) -> Begin:
         env.notes.append(
             "The load applies to one pod within its resource limits, not to the whole Kubernetes node."
         )
-    port = amounts.whole(env["TARGET_SERVICE_PORT"], "80") if kind.scope == "port" else None
-    lasts = amounts.lasting(env["TOTAL_CHAOS_DURATION"], kind.seconds)
+    port = amounts.whole_number(env["TARGET_SERVICE_PORT"], "80") if kind.scope == "port" else None
+    lasts = amounts.fault_duration(env["TOTAL_CHAOS_DURATION"], kind.seconds)
     env["NETWORK_INTERFACE"].means("eth0")
     env["DEFAULT_HEALTH_CHECK"].means("false")
     env["CORRELATION"].means("0")
-    outgoing = litmus_faults.outgoing(kind, params, env)
+    outgoing = litmus_faults.read_destinations(kind, params, env)
     env.refuse_narrowing()
     kills_container = kind.fault == "kill" and kind.scope == "container"
     note = " ".join(filter(None, env.notes))
@@ -217,13 +220,13 @@ def _container(part: Part) -> str:
 
 
 def _victims(kind: Kind, engine: Part, env: litmus_faults.Environment) -> tuple[Victim, str]:
-    """The pods, and how many of them are hit."""
-    victim = _application(engine)
+    """Returns the pods that the engine selects, and how many of them are hit."""
+    victim = _application_pods(engine)
     nodes = "all" if kind.scope == "all" else "one"
     if kind.scope in ("container", "pod", "port"):
-        percent = min(amounts.whole(env["PODS_AFFECTED_PERC"], "0"), 100)
+        percent = min(amounts.whole_number(env["PODS_AFFECTED_PERC"], "0"), 100)
         nodes = f"{percent}%" if percent else "one"
-        if names := _names(env["TARGET_PODS"]):
+        if names := _split_names(env["TARGET_PODS"]):
             victim = pods.by_name(victim.params.get("namespace", ""), names)
         if all("pod" in one.params for one in victim.each):
             nodes = pods.count(len(victim.each))
@@ -233,7 +236,7 @@ def _victims(kind: Kind, engine: Part, env: litmus_faults.Environment) -> tuple[
     return victim, nodes
 
 
-def _application(engine: Part) -> Victim:
+def _application_pods(engine: Part) -> Victim:
     spec, home = engine["spec"], engine["metadata"]["namespace"]
     if selectors := spec["selectors"]:  # Litmus then ignores appinfo
         found = [
@@ -242,7 +245,7 @@ def _application(engine: Part) -> Victim:
             for victim in _workloads(one["namespace"].text(), one["kind"].text(), one["labels"], one["names"])
         ]
         for one in selectors["pods"].items():
-            found += pods.by_name(one["namespace"].text(), _names(one["names"])).each
+            found += pods.by_name(one["namespace"].text(), _split_names(one["names"])).each
         refuse(selectors)
         return Victim.of(found)
     app = spec["appinfo"]
@@ -256,8 +259,8 @@ def _application(engine: Part) -> Victim:
 def _workloads(namespace: str, kind: str, labels: Part, names: Part) -> list[Victim]:
     if not names:
         return [pods.pods(namespace, labels.text())]
-    return [pods.pods(namespace, workload=f"{kind.lower()}/{name}") for name in _names(names)]
+    return [pods.pods(namespace, workload=f"{kind.lower()}/{name}") for name in _split_names(names)]
 
 
-def _names(part: Part) -> list[str]:
+def _split_names(part: Part) -> list[str]:
     return [name.strip() for name in part.text().split(",") if name.strip()]

@@ -69,7 +69,8 @@ class Environment:
             raise NotKept(f"the value of {name} isn't in the file.")
         return value
 
-    def noted(self, params: Json, note: str) -> Json:
+    def add_note(self, params: Json, note: str) -> Json:
+        """Records a note for the import, and returns `params` unchanged."""
         self.notes.append(note)
         return params
 
@@ -90,18 +91,18 @@ class Kind:
     seconds: str = "60"
 
 
-def _delete(env: Environment) -> Json:
+def _deletion_params(env: Environment) -> Json:
     return {} if not env["FORCE"] or env["FORCE"].text().lower() in ("true", "t", "1") else {"signal": "TERM"}
 
 
-def _signal(env: Environment) -> Json:
+def _signal_params(env: Environment) -> Json:
     signal = env["SIGNAL"].text("KILL").upper().removeprefix("SIG")
     return {} if signal == "KILL" else {"signal": signal}
 
 
-def _cpu(cores: str, default: str) -> Callable[[Environment], Json]:
+def _cpu_params_reader(cores: str, default: str) -> Callable[[Environment], Json]:
     def read(env: Environment) -> Json:
-        workers, load = amounts.whole(env[cores], default), amounts.share(env["CPU_LOAD"], "100")
+        workers, load = amounts.whole_number(env[cores], default), amounts.share(env["CPU_LOAD"], "100")
         return ({"workers": workers} if workers else {}) | ({"load": load} if load != "100%" else {})
 
     return read
@@ -122,22 +123,24 @@ def _node_memory(env: Environment) -> Json:
     return {"size": units.show(taken, "size")} if taken else {"share": "30%"}
 
 
-def _absolute(size: Part, percentage: Part, unit: int) -> int:
-    """A size on a disk. Litmus prefers a percentage, and takes one by default."""
+def _absolute_size(size: Part, percentage: Part, unit: int) -> int:
+    """Returns a size on a disk in bytes. Raises NotKept for a percentage, which Litmus prefers and defaults to."""
     if amounts.percent(percentage, "0") or not (taken := amounts.size(size, "0", unit)):
         raise NotKept(f"can't size it by {percentage.key}. Set only {size.key}.")
     return taken
 
 
 def _io(env: Environment) -> Json:
-    size = _absolute(env["FILESYSTEM_UTILIZATION_BYTES"], env["FILESYSTEM_UTILIZATION_PERCENTAGE"], 2**30)
-    writers = amounts.whole(env["NUMBER_OF_WORKERS"], "4")
+    size = _absolute_size(
+        env["FILESYSTEM_UTILIZATION_BYTES"], env["FILESYSTEM_UTILIZATION_PERCENTAGE"], 2**30
+    )
+    writers = amounts.whole_number(env["NUMBER_OF_WORKERS"], "4")
     each = units.show(size // max(writers, 1), "size")
     return {"directory": env["VOLUME_MOUNT_PATH"].text("/tmp"), "writers": writers, "file_size": each}
 
 
 def _disk_fill(env: Environment) -> Json:
-    size = _absolute(env["EPHEMERAL_STORAGE_MEBIBYTES"], env["FILL_PERCENTAGE"], MIB)
+    size = _absolute_size(env["EPHEMERAL_STORAGE_MEBIBYTES"], env["FILL_PERCENTAGE"], MIB)
     return {"directory": "/tmp", "size": units.show(size, "size")}
 
 
@@ -146,11 +149,11 @@ def _latency(env: Environment) -> Json:
         amounts.seconds(env["NETWORK_LATENCY"], "2000", 1e-3),
         amounts.seconds(env["JITTER"], "0", 1e-3),
     )
-    return env.noted(*amounts.split_delay("NETWORK_LATENCY", delay, jitter))
+    return env.add_note(*amounts.split_delay("NETWORK_LATENCY", delay, jitter))
 
 
-def _packets(name: str) -> Callable[[Environment], Json]:
-    return lambda env: env.noted(*amounts.split_share(env[f"NETWORK_PACKET_{name}_PERCENTAGE"], "100"))
+def _packet_share_reader(name: str) -> Callable[[Environment], Json]:
+    return lambda env: env.add_note(*amounts.split_share(env[f"NETWORK_PACKET_{name}_PERCENTAGE"], "100"))
 
 
 def _partition(env: Environment) -> Json:
@@ -158,8 +161,11 @@ def _partition(env: Environment) -> Json:
     return {}
 
 
-def outgoing(kind: Kind, params: Json, env: Environment) -> Outgoing | None:
-    """Litmus hits the traffic to any of the hosts, and to any of the ports. `to` is within both."""
+def read_destinations(kind: Kind, params: Json, env: Environment) -> Outgoing | None:
+    """Returns the fault limited to the DESTINATION_ hosts and ports, or None without any.
+
+    Litmus hits the traffic to any of the hosts, and to any of the ports. `to` is within both.
+    """
     keys = [f"DESTINATION_{name}" for name in ("IPS", "HOSTS", "PORTS")]
     if kind.fault not in ("latency", "loss", "corrupt", "isolate") or not any(env[key] for key in keys):
         return None
@@ -183,13 +189,16 @@ def _dns(env: Environment) -> Json:
     return {"names": found} if found else {}
 
 
-def _requests(env: Environment) -> Json:
+def _request_share(env: Environment) -> Json:
     share = amounts.share(env["TOXICITY"], "100")
     return {"share": share} if share != "100%" else {}
 
 
 def _http_latency(env: Environment) -> Json:
-    return {"delay": units.show(amounts.seconds(env["LATENCY"], "2000", 1e-3), "duration"), **_requests(env)}
+    return {
+        "delay": units.show(amounts.seconds(env["LATENCY"], "2000", 1e-3), "duration"),
+        **_request_share(env),
+    }
 
 
 def _http_status(env: Environment) -> Json:
@@ -197,7 +206,7 @@ def _http_status(env: Environment) -> Json:
         env["CONTENT_TYPE"].means("text/plain")
     if not env["STATUS_CODE"]:
         env.notes.append("STATUS_CODE isn't set, so the fault returns 500 instead of a random status.")
-    return {"status": amounts.whole(env["STATUS_CODE"], "500"), **_requests(env)}
+    return {"status": amounts.whole_number(env["STATUS_CODE"], "500"), **_request_share(env)}
 
 
 def _reset(env: Environment) -> Json:
@@ -208,14 +217,14 @@ def _reset(env: Environment) -> Json:
 
 
 KINDS = {
-    "pod-delete": Kind("kill", _delete, "pod", "15"),
-    "container-kill": Kind("kill", _signal, "container", "20"),
+    "pod-delete": Kind("kill", _deletion_params, "pod", "15"),
+    "container-kill": Kind("kill", _signal_params, "container", "20"),
     "pod-autoscaler": Kind(
-        "scale", lambda e: {"replicas": amounts.whole(e["REPLICA_COUNT"], "5")}, "workload"
+        "scale", lambda e: {"replicas": amounts.whole_number(e["REPLICA_COUNT"], "5")}, "workload"
     ),
-    "pod-cpu-hog": Kind("cpu", _cpu("CPU_CORES", "1"), "container"),
-    "pod-cpu-hog-exec": Kind("cpu", _cpu("CPU_CORES", "1"), "container"),
-    "node-cpu-hog": Kind("cpu", _cpu("NODE_CPU_CORE", "0"), "node"),
+    "pod-cpu-hog": Kind("cpu", _cpu_params_reader("CPU_CORES", "1"), "container"),
+    "pod-cpu-hog-exec": Kind("cpu", _cpu_params_reader("CPU_CORES", "1"), "container"),
+    "node-cpu-hog": Kind("cpu", _cpu_params_reader("NODE_CPU_CORE", "0"), "node"),
     "pod-memory-hog": Kind("memory", _memory, "container"),
     "pod-memory-hog-exec": Kind("memory", _memory, "container"),
     "node-memory-hog": Kind("memory", _node_memory, "node", "120"),
@@ -223,9 +232,9 @@ KINDS = {
     "node-io-stress": Kind("io", _io, "node", "120"),
     "disk-fill": Kind("disk-fill", _disk_fill, "container"),
     "pod-network-latency": Kind("latency", _latency, "pod"),
-    "pod-network-loss": Kind("loss", _packets("LOSS"), "pod"),
-    "pod-network-corruption": Kind("corrupt", _packets("CORRUPTION"), "pod"),
-    "pod-network-duplication": Kind("duplicate", _packets("DUPLICATION"), "pod"),
+    "pod-network-loss": Kind("loss", _packet_share_reader("LOSS"), "pod"),
+    "pod-network-corruption": Kind("corrupt", _packet_share_reader("CORRUPTION"), "pod"),
+    "pod-network-duplication": Kind("duplicate", _packet_share_reader("DUPLICATION"), "pod"),
     "pod-network-partition": Kind("isolate", _partition, "all"),
     "pod-dns-error": Kind("dns-failure", _dns, "container"),
     "pod-http-latency": Kind("http-delay", _http_latency, "port"),

@@ -52,7 +52,7 @@ class Allowance:
         self.most, self.what, self.used = most, what, 0
 
     def spend(self, amount: int = 1) -> None:
-        """Raises BadInput."""
+        """Counts an amount against the limit, and raises BadInput once that is exceeded."""
         self.used += amount
         if self.used > self.most:
             raise BadInput(
@@ -79,10 +79,11 @@ class Part:
 
     @classmethod
     def of(cls, value: Any) -> "Part":
+        """Wraps a value in a part, unless it is one already."""
         return value if isinstance(value, Part) else cls(value)
 
     def __bool__(self) -> bool:
-        """An empty value is as good as none in all three tools."""
+        """Returns False for an empty value, which is as good as none in all three tools."""
         return self.value not in (None, "", [], {})
 
     def __getitem__(self, key: str) -> "Part":
@@ -95,14 +96,14 @@ class Part:
             child._path = f"{self._path}.{key}".removeprefix(".")
         return self._children[key]
 
-    def again(self) -> "Part":
-        """The same part with an account of its own, for a second use."""
+    def fresh_copy(self) -> "Part":
+        """Returns a copy that tracks separately which keys were read, for a second use of the part."""
         copy = Part(self.value, self._lines).named(self.where)
         copy.key, copy.fill, copy._path = self.key, self.fill, self._path
         return copy
 
     def first(self, *keys: str) -> "Part":
-        """The part under the first of these keys that has a value."""
+        """Returns the part under the first of these keys that has a value."""
         return next((self[key] for key in keys if self[key]), self[keys[0]])
 
     def items(self) -> list["Part"]:
@@ -116,7 +117,7 @@ class Part:
     # Its place
 
     def named(self, label: str) -> "Part":
-        """Messages call the part by `label`, and list its unread keys on one line."""
+        """Sets the label by which messages call the part and group its unread keys, and returns the part."""
         self._label = label
         return self
 
@@ -133,37 +134,37 @@ class Part:
     # Its value
 
     def filled(self) -> Any:
-        """The value, with variables that aren't set left in it."""
+        """Marks the part as read, and returns its value. Variables that aren't set stay in it."""
         self._accounted = True
         return self.fill(self.value)
 
     def take(self) -> Any:
-        """The value. Raises NotKept if it has a variable that isn't set."""
+        """Marks the part as read, and returns its value. Raises NotKept if a variable in it isn't set."""
         value = self.filled()
         if unset := variable_in(value):
             raise NotKept(f"{unset} in {self.key} isn't set.")
         return value
 
     def text(self, default: str = "") -> str:
-        """A single value as text. Raises NotKept."""
+        """Returns a single value as text. Raises NotKept for a list, a mapping or an unset variable."""
         value = self.take()
         if value and isinstance(value, dict | list):
             raise NotKept(f"{self.key} must be one value, not {shape(value)}.")
         return _text(value) or default
 
     def texts(self) -> list[str]:
-        """The values of a list. Raises NotKept."""
+        """Returns the values of a list as texts. Raises NotKept for anything else."""
         value = self.take() or []
         if not isinstance(value, list) or not all(map(_text, value)):
             raise NotKept(f"{self.key} must be a list of names.")
         return [_text(item) for item in value]
 
     def name(self, default: str = "") -> str:
-        """As `text`, for a value that only names something: no value is an error."""
+        """Returns a value that only names something as text, or `default`. Unlike `text`, it refuses no value."""
         return _text(self.filled()) if _text(self.value) else default
 
     def means(self, *values: str) -> bool:
-        """Whether it is one of these values. Any other value stays unread."""
+        """Returns whether the value is one of these, and marks it as read only then."""
         found = _text(self.fill(self.value)).lower() in [value.lower() for value in values]
         self._accounted |= found
         return found
@@ -171,7 +172,7 @@ class Part:
     # The account
 
     def skip(self, *paths: str) -> None:
-        """Accounts for the parts at these paths, or for this part."""
+        """Marks the parts at these paths as read, or without paths this part."""
         self._accounted |= not paths
         for path in paths:
             part = self
@@ -189,7 +190,7 @@ class Part:
             yield from child.unread()
 
     def rest(self) -> list[Problem]:
-        """What is unread, as one line for each named part."""
+        """Returns a note on the unread keys, one for each labeled part."""
         groups: dict[str, list[tuple[str, int | None]]] = {}
         for part in self.unread():
             owner = part._parent
@@ -211,7 +212,7 @@ def refuse(*parts: Part) -> None:
 
 
 def variable_in(value: Any) -> str:
-    """The first `${…}` or `{{…}}` in the value; "" if there is none."""
+    """Returns the first `${…}` or `{{…}}` in the value, or "" if there is none."""
     if isinstance(value, dict | list):
         inner = [*value, *value.values()] if isinstance(value, dict) else value
         return next(filter(None, map(variable_in, inner)), "")

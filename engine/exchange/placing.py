@@ -13,7 +13,15 @@ from engine.experiment.documents import ExperimentDocument, SteadyStateDocument
 from engine.formats import units
 from engine.formats.json_object import Json
 from engine.probes import REGISTRY as PROBES
-from engine.target import Node, NodeDocument, Target, TargetDocument, blast_radius, identity, split_address
+from engine.target import (
+    Node,
+    NodeDocument,
+    Target,
+    TargetDocument,
+    blast_radius,
+    normalize_address,
+    split_address,
+)
 from engine.target.connection import from_url
 
 TOLERANCE = {"availability": ">= 99%"}
@@ -30,12 +38,12 @@ class Placed:
 
 
 def place(draft: Draft, known: Iterable[Target] | None, target: str = "") -> Placed:
-    """The experiment on `target` or another of the `known` services; if that is None, on those that the file describes."""
+    """Builds the experiment on `target` or another `known` service, or with None on those the file describes."""
     left_out = list(draft.left_out)
-    described = _described(draft, left_out) if known is None else []
+    described = _describe_services(draft, left_out) if known is None else []
     services = [Target.from_dict(data) for data in described] if known is None else list(known)
-    service = next((s for s in services if s.name == target), None) or _service(draft, services)
-    steps = _steps(
+    service = next((s for s in services if s.name == target), None) or _choose_service(draft, services)
+    steps = _place_steps(
         draft, service, services, chosen=bool(service and service.name == target), left_out=left_out
     )
     document: ExperimentDocument = {
@@ -58,20 +66,20 @@ def place(draft: Draft, known: Iterable[Target] | None, target: str = "") -> Pla
     return Placed(document, tuple(left_out))
 
 
-def _service(draft: Draft, services: Sequence[Target]) -> Target | None:
-    """The service whose nodes the faults hit, or else the first one that is checked."""
+def _choose_service(draft: Draft, services: Sequence[Target]) -> Target | None:
+    """Returns the service whose nodes the faults hit, or else the first one that is checked."""
     for step in draft.steps:
         for service in services:
-            if step.victim and _hit(step.victim, service):
+            if step.victim and _victim_nodes(step.victim, service):
                 return service
-    return next((s for check in draft.checks if (s := _asked(check, services))), None)
+    return next((s for check in draft.checks if (s := _checked_service(check, services))), None)
 
 
-def _asked(check: Check, services: Iterable[Target]) -> Target | None:
+def _checked_service(check: Check, services: Iterable[Target]) -> Target | None:
     if not check.url:
         return None
-    address = identity(from_url(check.url)[1])
-    return next((s for s in services if any(identity(n.address) == address for n in s.nodes)), None)
+    address = normalize_address(from_url(check.url)[1])
+    return next((s for s in services if any(normalize_address(n.address) == address for n in s.nodes)), None)
 
 
 def _steady_state(
@@ -81,13 +89,13 @@ def _steady_state(
     others: list[SteadyStateDocument] = []
     names: set[str] = set()
     for check in draft.checks:
-        asked = _asked(check, services)
+        asked = _checked_service(check, services)
         if check.url and asked is None and service is not None:
             left_out.append(Problem(check.name, f"Add {check.url} as a service to check it."))
             continue
         if check.url and asked is None:
             left_out.append(Problem(check.name, f"The probe checks the service, not {check.url}."))
-        name = _free(check.name, names, " ")
+        name = _unused_name(check.name, names, " ")
         names.add(name)
         if asked is None or asked is service:
             own.append(_state(name, "http", check.params, check.timeout))
@@ -107,22 +115,22 @@ def _state(name: str, kind: str, params: Json, timeout: float | None) -> SteadyS
     return result
 
 
-def _steps(
+def _place_steps(
     draft: Draft, service: Target | None, services: Sequence[Target], *, chosen: bool, left_out: list[Problem]
 ) -> list[Step]:
-    """The faults on the nodes of the service, without those that would hit something else there.
+    """Returns the faults on the nodes of the service, without those that would hit something else there.
 
     A service that a person has `chosen` stands for the first victim of the file, unless it has one of them as a node.
     """
     victims = [step.victim for step in draft.steps if step.victim]
     stand_in = None
-    if chosen and service and victims and not any(_hit(victim, service) for victim in victims):
+    if chosen and service and victims and not any(_victim_nodes(victim, service) for victim in victims):
         stand_in = victims[0]
     steps = []
     for given in draft.steps:
         try:
             step = _with_destination(given, service, services)
-            nodes, notes = _nodes(step, service, stand_in)
+            nodes, notes = _select_nodes(step, service, stand_in)
         except NotKept as error:
             left_out.append(Problem(given.where, f"Fault left out: {error}", given.line))
             continue
@@ -132,12 +140,14 @@ def _steps(
 
 
 def _with_destination(step: Step, service: Target | None, services: Sequence[Target]) -> Step:
-    """The step with `to`. Chaos Mesh keeps its fault where that is unknown, or chaosboard can't enter the pods."""
+    """Returns the step with `to`. A Chaos Mesh fault stays as it is if that is unknown or pods can't be entered."""
     outgoing = step.outgoing
     in_pods = service and all(node.control == "kubernetes" and _deletes_pod(node) for node in service.nodes)
     if outgoing is None or (outgoing.optional and in_pods):
         return step
-    picked = [node for other in services for node in _hit(outgoing.pods, other)] if outgoing.pods else []
+    picked = (
+        [node for other in services for node in _victim_nodes(outgoing.pods, other)] if outgoing.pods else []
+    )
     try:
         to, note = outgoing.peers.to(service, services, picked)
     except NotKept:
@@ -148,8 +158,8 @@ def _with_destination(step: Step, service: Target | None, services: Sequence[Tar
     return replace(step, fault=outgoing.fault, params={"to": to, **outgoing.params}, note=notes)
 
 
-def _nodes(step: Step, service: Target | None, stand_in: Victim | None) -> tuple[str, list[str]]:
-    """The nodes of the fault, and how they differ from its victims. Raises NotKept."""
+def _select_nodes(step: Step, service: Target | None, stand_in: Victim | None) -> tuple[str, list[str]]:
+    """Returns the fault's node selector, and notes on how it differs from the file's victims. Raises NotKept."""
     victim = step.victim
     if victim is None:
         return step.nodes, ["The file names no target. The fault hits a node of the service."]
@@ -167,8 +177,10 @@ def _nodes(step: Step, service: Target | None, stand_in: Victim | None) -> tuple
             [f"The target {victim} isn't a node of {service.name}. Check the nodes of the fault."],
         )
     else:
-        hit = _hit(victim, service)
-        notes = [f"{service.name} has no node for {one}." for one in victim.each if not _hit(one, service)]
+        hit = _victim_nodes(victim, service)
+        notes = [
+            f"{service.name} has no node for {one}." for one in victim.each if not _victim_nodes(one, service)
+        ]
     if not hit:
         raise NotKept(f"{service.name} has no node for {victim}.")
     if step.in_container and any(map(_deletes_pod, hit)):
@@ -178,18 +190,18 @@ def _nodes(step: Step, service: Target | None, stand_in: Victim | None) -> tuple
     count = _how_many(step.nodes, replace(service, nodes=tuple(hit)))
     if len(hit) < len(service.nodes):
         return ", ".join(node.name for node in hit[:count]), notes
-    if _count(step.nodes, service) is not None:
+    if _count_selected(step.nodes, service) is not None:
         return step.nodes, notes
     return ("one" if count == 1 else "all"), notes
 
 
 def _pod_of(victim: Victim) -> list[tuple[str, Json]]:
-    """What the victim is, apart from its container."""
+    """Returns what identifies the victim, apart from its container."""
     return [(one.name, {**one.params, "container": ""}) for one in victim.each]
 
 
-def _hit(victim: Victim, service: Target) -> list[Node]:
-    """The nodes that are victims. Pods that a selector of the service has found have its labels or workload."""
+def _victim_nodes(victim: Victim, service: Target) -> list[Node]:
+    """Returns the service's nodes that are victims. Pods that its selector found have its labels or workload."""
     found = service.selector.get("kubernetes", {})
     labels = ",".join(f"{key}={value}" for key, value in (found.get("labels") or {}).items())
     known = {"selector": labels, "workload": found.get("workload", "")} if found else {}
@@ -213,8 +225,8 @@ def _port(node: Node) -> int:
     return split_address(node.own_address)[1]
 
 
-def _count(nodes: str, victims: Target) -> int | None:
-    """None for more than there are, or a share of less than one."""
+def _count_selected(nodes: str, victims: Target) -> int | None:
+    """Returns how many nodes a selector hits, or None for more than there are or a share of less than one."""
     try:
         return blast_radius.max_nodes([nodes], victims)
     except Refused:
@@ -222,16 +234,16 @@ def _count(nodes: str, victims: Target) -> int | None:
 
 
 def _how_many(nodes: str, victims: Target) -> int:
-    """How many of the victims the file hits, since an experiment cannot select a number among named nodes."""
-    return _count(nodes, victims) or (len(victims.nodes) if nodes.isdecimal() else 1)
+    """Returns how many victims the file hits, since an experiment can't select a number among named nodes."""
+    return _count_selected(nodes, victims) or (len(victims.nodes) if nodes.isdecimal() else 1)
 
 
-def _described(draft: Draft, left_out: list[Problem]) -> list[TargetDocument]:
-    """The services that the file asks by HTTP. The nodes of the first one are what the faults hit."""
+def _describe_services(draft: Draft, left_out: list[Problem]) -> list[TargetDocument]:
+    """Describes the services that the file checks by HTTP. The first one's nodes are what the faults hit."""
     urls = list(dict.fromkeys(check.url for check in draft.checks if check.url))
     services: list[TargetDocument] = []
     for url in urls:
-        nodes = _described_nodes(draft, url, left_out) if url == urls[0] else []
+        nodes = _describe_nodes(draft, url, left_out) if url == urls[0] else []
         host = urlsplit(url).netloc
         if host in [service["name"] for service in services]:  # by http and by https
             host = url.replace("://", "-")
@@ -239,7 +251,7 @@ def _described(draft: Draft, left_out: list[Problem]) -> list[TargetDocument]:
     return services
 
 
-def _described_nodes(draft: Draft, url: str, left_out: list[Problem]) -> list[NodeDocument]:
+def _describe_nodes(draft: Draft, url: str, left_out: list[Problem]) -> list[NodeDocument]:
     nodes: dict[str, NodeDocument] = {}  # by name
     seen: set[str] = set()
     for step in draft.steps:
@@ -247,7 +259,7 @@ def _described_nodes(draft: Draft, url: str, left_out: list[Problem]) -> list[No
             is_known = victim.driver and (
                 victim.driver != "kubernetes" or {"index", "pod"} & set(victim.params)
             )
-            pods = _pods(victim, step.nodes)
+            pods = _split_into_pods(victim, step.nodes)
             if not is_known:
                 left_out.append(Problem(step.where, f"Add a driver for {victim}.", step.line))
             elif "index" in victim.params and step.nodes not in ("one", str(len(pods))):
@@ -264,21 +276,21 @@ def _described_nodes(draft: Draft, url: str, left_out: list[Problem]) -> list[No
                         [Problem(step.where, f"The file has more than {MAX_ENTRIES} targets. Split it.")]
                     )
                 seen.add(key)
-                name = _free(re.sub(r"[\s,]+", "-", one.name) if is_known else one.name, nodes, "-")
+                name = _unused_name(re.sub(r"[\s,]+", "-", one.name) if is_known else one.name, nodes, "-")
                 nodes[name] = {"name": name, "address": url}
                 if is_known:
                     nodes[name]["driver"] = {one.driver: one.params}
     return list(nodes.values())
 
 
-def _free(name: str, taken: Collection[str], between: str) -> str:
-    """The name, with a number if it is taken."""
+def _unused_name(name: str, taken: Collection[str], between: str) -> str:
+    """Returns the name, with a number added if it is taken."""
     numbered = (f"{name}{between}{i}" for i in range(2, len(taken) + 2))
     return next(one for one in itertools.chain([name], numbered) if one not in taken)
 
 
-def _pods(victim: Victim, nodes: str) -> list[Victim]:
-    """One victim for each of the `nodes`, if they are pods with one selector."""
+def _split_into_pods(victim: Victim, nodes: str) -> list[Victim]:
+    """Returns one victim for each of the `nodes`, if they are pods with one selector."""
     if "index" not in victim.params or not nodes.isdecimal():
         return [victim]
     return [

@@ -16,7 +16,7 @@ WORKLOADS = ("deployment", "statefulset")
 
 
 def pods(namespace: str, selector: str = "", name: str = "", workload: str = "") -> Victim:
-    """As `pod`; all pods of the namespace if nothing says which. Raises NotKept."""
+    """Returns the victim for a selector, name or workload, or else for the whole namespace. Raises NotKept."""
     selector = re.sub(r" ?([,=]) ?", r"\1", " ".join(selector.split()))
     for text, pattern in ((selector, _SELECTOR), (namespace, _NAME), (name, _NAME), (workload, _NAME)):
         if not pattern.fullmatch(text):
@@ -37,7 +37,7 @@ def by_name(namespace: str, names: Sequence[str]) -> Victim:
 
 
 def labels(part: Part) -> str:
-    """A label selector, which is written as one text or as a mapping."""
+    """Returns a label selector as text. The file may write it as one text or as a mapping."""
     value = part.take()
     if not isinstance(value, Mapping):
         return part.text()
@@ -45,15 +45,15 @@ def labels(part: Part) -> str:
 
 
 def count(number: int) -> str:
-    """The number as `nodes` of a fault."""
+    """Returns a number of pods as the `nodes` of a fault. Raises NotKept for none."""
     if not number:
         raise NotKept("it selects no pod.")
     return "one" if number == 1 else str(number)
 
 
 def deletion(grace: Part, *, at_once: bool = False) -> tuple[str, Json]:
-    """The fault that deletes a pod with this grace period. Without one, the pod's own applies."""
+    """Returns the fault that deletes a pod with this grace period. Without one, the pod's own applies."""
     if not grace or grace.means("-1"):
         return "kill", {} if at_once else {"signal": "TERM"}
-    seconds = amounts.whole(grace)
+    seconds = amounts.whole_number(grace)
     return ("stop", {"grace": units.show(seconds, "duration")}) if seconds > 1 else ("kill", {})

@@ -20,7 +20,7 @@ _PLAIN_PATH = re.compile(r"\$?\.?((?:[A-Za-z_]\w*(?:\[\d+\])*)(?:\.[A-Za-z_]\w*(
 
 
 def split_url(url: str) -> tuple[str, Json]:
-    """`https://web:8443/health` as `https://web:8443` and {"path": "/health"}; "" for a host that is not given."""
+    """Splits `https://web:8443/health` into its origin and {"path": "/health"}. An unknown origin is ""."""
     origin, rest = _split(url)
     path = quote(rest, safe=string.punctuation, errors="replace")
     path = path if path.startswith("/") else f"/{path}"
@@ -37,14 +37,14 @@ def split_url(url: str) -> tuple[str, Json]:
 
 
 def _split(url: str) -> tuple[str, str]:
-    """Scheme and host, which may be variables, and the path with the query."""
+    """Splits a URL into scheme and host, which may be variables, and the path with the query."""
     match = _ORIGIN.match(url)
     end = match.end() if match else 0
     return url[:end], url[end:].partition("#")[0]
 
 
 def request(draft: Draft, url: Part, method: str = "GET", query: Json | None = None) -> tuple[str, Json]:
-    """As `split_url`, with the method and more of the query. Lists what is lost, and raises NotKept."""
+    """Returns the origin and the HTTP probe's parameters for a request. Notes what is lost, and raises NotKept."""
     if method not in METHODS:
         raise NotKept(f"it sends {method}. Probes can only send read requests.")
     if not (text := url.name()):
@@ -64,7 +64,7 @@ def request(draft: Draft, url: Part, method: str = "GET", query: Json | None = N
 
 
 def statuses(part: Part) -> Json:
-    """As `good_statuses`. A value that isn't made of statuses stays unread."""
+    """Returns the probe's `status` parameter for a part. A value that isn't made of statuses stays unread."""
     value = str(part.fill(part.value))
     if _STATUS.sub("", value).strip("[], '\""):
         return {}
@@ -73,14 +73,14 @@ def statuses(part: Part) -> Json:
 
 
 def good_statuses(value: Any) -> Json:
-    """The parameter for `value`, which is one status, several, or a range; {} where it is the probe's default."""
+    """Returns the probe's parameter for one status, several, or a range, or {} if that is its default."""
     named = [re.sub(r"\s", "", status) for status in _STATUS.findall(str(value))]
     usual = "200" in named and all(re.fullmatch(r"2\d\d", status) for status in named)
     return {"status": named} if named and not usual else {}
 
 
 def json_condition(path: str, wanted: Any, count: Any = None) -> Json:
-    """The parameter for a plain JSONPath such as `$.state`, which should give `wanted`; {} for other paths."""
+    """Returns the probe's condition that a plain JSONPath such as `$.state` gives `wanted`, or {} for others."""
     if not (match := _PLAIN_PATH.fullmatch(path)) or count not in (None, 0, 1):
         return {}
     if isinstance(wanted, list) and len(wanted) == 1:

@@ -25,7 +25,7 @@ from engine.experiment.parts import Recovery as Recovery
 from engine.experiment.parts import SteadyState as SteadyState
 from engine.experiment.parts import Step as Step
 from engine.experiment.parts import Watch as Watch
-from engine.experiment.reader import shown
+from engine.experiment.reader import format_duration
 from engine.experiment.tolerance import Tolerance, comparison
 from engine.formats import document, units
 from engine.formats.document import Lines
@@ -67,7 +67,7 @@ class Experiment:
 
     @property
     def tests_rto(self) -> bool:
-        """Whether a fault stays until users have recovered. They must then recover without the rollback."""
+        """Returns whether a fault stays until users have recovered, which they must then do without the rollback."""
         return any(step.until and step.until.recovered for step in self.faults)
 
     @property
@@ -76,7 +76,7 @@ class Experiment:
 
     @property
     def limits(self) -> Objectives:
-        """Its own limits on the users' recovery time and on data loss, or else the objectives."""
+        """Returns the experiment's own limits on recovery time and data loss, or else its objectives."""
         loss = self.expect.loss or self.objectives
         # A test of alerts keeps a service down on purpose, and an assessment judges each of its faults by itself.
         is_exempt = (
@@ -87,24 +87,24 @@ class Experiment:
 
     @property
     def rate_factor(self) -> float:
-        """By which the rates of its journeys are raised at first."""
+        """Returns the factor by which a surge raises the rates of the journeys, or 1."""
         return self.surge.factor if self.surge else 1.0
 
     @property
     def duration(self) -> float:
-        """The seconds that a run lasts at most."""
+        """Returns the seconds that a run lasts at most."""
         faults = max((step.at + step.duration for step in self.faults), default=0.0)
         waits = max(len(self.entries), 1) if self.recovery.after_each else 1
         return self.baseline + faults + _turns.longest_delay(self.faults) + waits * self.recovery.timeout
 
     @property
     def entries(self) -> tuple[Step, ...]:
-        """The faults as the document lists them, where a lost zone or host is one."""
+        """Returns the faults as the document lists them, where a lost zone or host is one entry."""
         return losses.entries(self.faults, self.target)
 
     @property
     def has_open_loss(self) -> bool:
-        """Whether it loses a zone or a host, and does not know yet which services have a node there."""
+        """Returns whether it loses a zone or a host, and does not know yet which services have a node there."""
         return any(map(losses.is_open, self.faults))
 
     def with_lost_services(self, services: Iterable[Target]) -> "Experiment":
@@ -119,19 +119,19 @@ class Experiment:
 
     @property
     def fault_services(self) -> tuple[str, ...]:
-        """The services beside the target that get a fault. They are always watched."""
+        """Returns the services beside the target that get a fault. They are always watched."""
         return tuple(dict.fromkeys(step.service for step in self.faults if step.service))
 
     @property
     def watched(self) -> tuple[str, ...]:
-        """The watched services that the document names."""
+        """Returns the names of the watched services that the document names."""
         named = [watch.service for watch in self.watch or () if watch.service != DEPENDENTS]
         probed = (state.service for state in self.steady_state if state.service)
         return tuple(dict.fromkeys([*named, *probed, *self.fault_services]))
 
     @property
     def journey_services(self) -> tuple[str, ...]:
-        """The other services that its journeys and their effects name. A run needs them, watched or not."""
+        """Returns the other services that its journeys and their effects name. A run needs them, watched or not."""
         named = (name for journey in self.journeys for name in journey.services if name != self.target)
         return tuple(dict.fromkeys(named))
 
@@ -141,12 +141,12 @@ class Experiment:
 
     @property
     def watched_targets(self) -> tuple[Target, ...]:
-        """The watched services among those that the document describes."""
+        """Returns the watched services among those that the document describes."""
         names = {*self.watched, *(dependents(self.target, self.targets) if self.watches_dependents else ())}
         return tuple(target for target in self.targets if target.name in names)
 
     def watching(self, services: Sequence[Target], target: Target | None = None) -> "Experiment":
-        """This experiment on these watched services: each has a steady state, the usual one where none is given.
+        """Returns the experiment with these services watched, each with its own steady state or the usual one.
 
         Limits for `dependents` stay under that name where none of the services is one: they are not tested then.
         `target` tells which of the services are behind it.
@@ -162,18 +162,20 @@ class Experiment:
                 or self.expect.with_limits(self.own_limits(service.name, services)).detect_within is not None
             )
             usual = _usual_steady_state(service, at_full_rate=at_full_rate)
-            own += _on(states or [usual], service)
+            own += _fit_probes_to_service(states or [usual], service)
         watch = tuple(Watch(s.name, self.own_limits(s.name, services)) for s in services)
         if not any(self._is_dependent(s.name, services) for s in services):
             watch += tuple(w for w in self.watch or () if w.service == DEPENDENTS and w.expect)
         return replace(self, steady_state=tuple(own), watch=watch)
 
     def on(self, target: Target) -> "Experiment":
-        """This experiment with the timeout and the entry address of `target` in the probes that leave them open.
+        """Returns the experiment with the target's timeout and entry address in the probes that leave them open.
 
         Its workload allows for a service that may deliver a message again.
         """
-        own = iter(_on([state for state in self.steady_state if not state.service], target))
+        own = iter(
+            _fit_probes_to_service([state for state in self.steady_state if not state.service], target)
+        )
         states = tuple(state if state.service else next(own) for state in self.steady_state)
         workload = self.workload
         if workload and target.kind in CLIENTS and CLIENTS.get(target.kind).redelivers:
@@ -181,7 +183,7 @@ class Experiment:
         return replace(self, steady_state=states, workload=workload)
 
     def own_limits(self, service: str, services: Sequence[Target]) -> Expect | None:
-        """What `watch` expects of one of the watched `services`: its own limits over those of all dependents."""
+        """Returns what `watch` expects of one service: its own limits, over those of all dependents."""
         given = {watch.service: watch.expect for watch in self.watch or ()}
         shared = given.get(DEPENDENTS) if self._is_dependent(service, services) else None
         return shared.with_limits(given.get(service)) if shared else given.get(service)
@@ -191,15 +193,15 @@ class Experiment:
 
     @classmethod
     def from_dict(cls, data: object, lines: Lines | None = None) -> "Experiment":
-        """Raises BadInput with every problem; `lines` (from `load`) adds their line numbers."""
+        """Reads an experiment. Raises BadInput with every problem, and with line numbers from `lines`."""
         return ExperimentReader(lines or {}).experiment(data, cls)
 
     def to_dict(self) -> ExperimentDocument:
-        """The document for programs, in which each probe has a `timeout`."""
+        """Returns the document for programs, in which each probe has a `timeout`."""
         return with_timeouts(self.to_document())
 
     def to_document(self) -> ExperimentDocument:
-        """The document as it is stored and edited: a probe that takes the timeout of its service has none."""
+        """Returns the document as it is stored and edited, where a probe may leave its timeout to its service."""
         result: ExperimentDocument = {"name": self.name, "target": self.target}
         if self.targets:
             result["targets"] = [_target_to_dict(t) for t in self.targets]
@@ -228,12 +230,12 @@ class Experiment:
         if self.burst:
             result["burst"] = self.burst
         if self.surge:
-            result["surge"] = {"factor": self.surge.factor, "hold": shown(self.surge.hold)}
-        result["baseline"] = shown(self.baseline)
+            result["surge"] = {"factor": self.surge.factor, "hold": format_duration(self.surge.hold)}
+        result["baseline"] = format_duration(self.baseline)
         result["faults"] = [
             {
-                "at": shown(s.at),
-                "for": shown(s.duration),
+                "at": format_duration(s.at),
+                "for": format_duration(s.duration),
                 **({s.rhythm.key: s.rhythm.text()} if s.rhythm else {}),
                 **({s.until.key: s.until.text()} if s.until else {}),
                 **({"service": s.service} if s.service else {}),
@@ -247,13 +249,13 @@ class Experiment:
         if self.seed:
             result["seed"] = self.seed
         result["recovery"] = {
-            "timeout": shown(self.recovery.timeout),
-            "stable": shown(self.recovery.stable),
+            "timeout": format_duration(self.recovery.timeout),
+            "stable": format_duration(self.recovery.stable),
         }
         if self.recovery.after_each:
             result["recovery"]["after_each"] = True
         if self.recovery.redelivery:
-            result["recovery"]["redelivery"] = shown(self.recovery.redelivery)
+            result["recovery"]["redelivery"] = format_duration(self.recovery.redelivery)
         if self.abort_when:
             result["abort_when"] = [_abort_to_dict(condition) for condition in self.abort_when]
         expect = _expect_to_dict(self.expect)
@@ -265,7 +267,7 @@ class Experiment:
 
 
 def dependents(name: str, services: Sequence[Target]) -> list[str]:
-    """The names of those `services` that depend on the one called `name`, directly or through others."""
+    """Returns the names of the `services` that depend on `name`, directly or through others."""
     found = [name]
     for needed in found:
         found += [s.name for s in services if needed in s.depends_on and s.name not in found]
@@ -281,11 +283,11 @@ def with_timeouts(stored: ExperimentDocument) -> ExperimentDocument:
 def _with_timeout(state: SteadyStateDocument) -> SteadyStateDocument:
     kind = next(iter(state.get("probe", ())), "")
     probe = PROBES.get(kind) if kind in PROBES else PROBES.base
-    return {**state, "timeout": shown(probe.usual_timeout), "default_timeout": True}
+    return {**state, "timeout": format_duration(probe.usual_timeout), "default_timeout": True}
 
 
 def load(text: str) -> tuple[Any, Lines]:
-    """The document in `text` and its line numbers, to be given to `Experiment.from_dict`."""
+    """Parses YAML into the document and its line numbers, which `Experiment.from_dict` takes."""
     return document.load(text)
 
 
@@ -295,8 +297,8 @@ def _target_to_dict(target: Target) -> TargetDocument:
     return result
 
 
-def _on(states: Sequence[SteadyState], service: Target) -> list[SteadyState]:
-    """The probes of one service. Unless it says otherwise, the first that can checks the entry address."""
+def _fit_probes_to_service(states: Sequence[SteadyState], service: Target) -> list[SteadyState]:
+    """Gives the probes their service's timeout. By default, the first that can checks the entry address."""
     first = next((state for state in states if state.can_check_entry), None) if service.entry else None
     chosen = (replace(s, entry=True) if s is first and s.entry is None else s for s in states)
     return [state.on(service) for state in chosen]
@@ -313,11 +315,11 @@ def _usual_steady_state(service: Target, *, at_full_rate: bool) -> SteadyState:
 
 def _steady_to_dict(state: SteadyState) -> SteadyStateDocument:
     result: SteadyStateDocument = {"service": state.service} if state.service else {}
-    result |= {"probe": {state.kind: dump(state.probe)}, "every": shown(state.every)}
+    result |= {"probe": {state.kind: dump(state.probe)}, "every": format_duration(state.every)}
     if state.name != f"{state.service} {state.kind}".strip():
         result["name"] = state.name
     if not state.inherits_timeout:
-        result["timeout"] = shown(state.timeout)
+        result["timeout"] = format_duration(state.timeout)
     result["tolerance"] = state.tolerance.to_dict()
     if state.entry is not None:
         result["entry"] = state.entry
@@ -325,7 +327,7 @@ def _steady_to_dict(state: SteadyState) -> SteadyStateDocument:
 
 
 def _abort_to_dict(condition: AbortCondition) -> AbortDocument:
-    limits: AbortDocument = {"tolerance": condition.when.to_dict(), "over": shown(condition.over)}
+    limits: AbortDocument = {"tolerance": condition.when.to_dict(), "over": format_duration(condition.over)}
     if condition.of_journey:
         return {"journey": condition.probe, **limits}
     return {"probe": condition.probe, **limits}
@@ -335,7 +337,7 @@ def _expect_to_dict(expect: Expect) -> LimitsDocument:
     result: Json = {}
     for name in DURATION_LIMITS:
         if (value := getattr(expect, name)) is not None:
-            result[name] = shown(value)
+            result[name] = format_duration(value)
     for name in COMPARED_LIMITS:
         if (bound := getattr(expect, name)) is not None:
             result[name] = bound.text()

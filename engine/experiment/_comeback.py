@@ -3,15 +3,15 @@
 from engine import kinds
 from engine.drivers import RemoteDriver, driver_for
 from engine.drivers.shared import rejoining
-from engine.faults import Fault, ends_node, others
+from engine.faults import Fault, ends_node, other_nodes
 from engine.faults.shared import remote_nodes
 from engine.target import Target
 from engine.target.capabilities import Captured, Crash, Evict, Kill, Restart, ways_of
 
 
 def rehearse(fault: Fault, service: Target) -> None:
-    """Raises Refused. Pods are left to their operator."""
-    if len(service.nodes) < 2 or not kinds.of(service.kind).bootstrap:
+    """Raises Refused if the cluster would not form again after this fault. Pods are left to their operator."""
+    if len(service.nodes) < 2 or not kinds.facts_of(service.kind).bootstrap:
         return
     captures: list[Captured] = []
     for node in fault.candidates(service):
@@ -20,7 +20,7 @@ def rehearse(fault: Fault, service: Target) -> None:
             return
         if isinstance(driver, Restart) and not isinstance(driver, RemoteDriver):
             captures.append(
-                driver.capture_followers(node, others(service, [node.name]), driver.capture(node))
+                driver.capture_followers(node, other_nodes(service, [node.name]), driver.capture(node))
             )
         else:
             captures.append({})
@@ -31,8 +31,8 @@ def rehearse(fault: Fault, service: Target) -> None:
 
 
 def rehearse_remote_nodes(fault: Fault, service: Target) -> None:
-    """A run captures a remote node only at the injection, which is too late for a refusal."""
+    """Checks the remote nodes that the fault would end. A run captures them too late for a refusal."""
     for node in fault.candidates(service):
         name, driver = driver_for(node, fault.required())
         if isinstance(driver, RemoteDriver) and name == node.control and ends_node(fault.required(), driver):
-            remote_nodes.rehearse(fault, driver, node, others(service, [node.name]))
+            remote_nodes.rehearse(fault, driver, node, other_nodes(service, [node.name]))

@@ -55,7 +55,7 @@ class FaultReader(Reader):
         return placed
 
     def _check_loss(self, step: Step, before: Step | None, where: str) -> None:
-        """A lost zone or host happens once, and to all its services."""
+        """Reports a lost zone or host that names a service, repeats, or is combined with `during`."""
         is_loss = losses.is_open(step)
         if is_loss and step.service:
             self.bad(f"{where}.service", "This fault hits all services of the application. Remove `service`.")

@@ -8,7 +8,7 @@ from engine.experiment.parts import Step
 from engine.experiment.reader import MAX_DURATION
 
 
-def numbers(steps: Sequence[Step]) -> list[int]:
+def turn_indexes(steps: Sequence[Step]) -> list[int]:
     """Returns for each step the index of the step that begins its turn."""
     firsts: list[int] = []
     for i, step in enumerate(steps):
@@ -16,7 +16,7 @@ def numbers(steps: Sequence[Step]) -> list[int]:
     return firsts
 
 
-def timed(steps: Sequence[Step], pause: float) -> tuple[Step, ...]:
+def assign_start_times(steps: Sequence[Step], pause: float) -> tuple[Step, ...]:
     """Returns the steps at the times that they have if each lasts to its end, and the service recovers at once."""
     result: list[Step] = []
     at = free = 0.0

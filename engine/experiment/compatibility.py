@@ -6,7 +6,7 @@ from engine.target import WORKER, Target
 
 
 def probe_problems(experiment: Experiment, target: Target) -> list[Problem]:
-    """The probes that can't check the nodes of their service; of watched ones, those that the file describes."""
+    """Returns a problem for each probe that can't check the target, or a service that the file describes."""
     services = {service.name: service for service in experiment.targets} | {"": target}
     return [
         Problem(f"steady_state.{i}.probe", why)

@@ -11,13 +11,13 @@ from engine.target import Node, Target
 CALL_LIMITS = ("calls_per_pass", "call_factor", "gives_up_within")  # keys of `expect`
 
 
-def services(experiment: Experiment) -> list[str]:
-    """The names of the services whose addresses the faults need."""
-    return list(dict.fromkeys(filter(None, map(_service, experiment.faults))))
+def called_services(experiment: Experiment) -> list[str]:
+    """Returns the names of the services whose addresses the faults need."""
+    return list(dict.fromkeys(filter(None, map(_called_service, experiment.faults))))
 
 
-def bound(experiment: Experiment, known: Iterable[Target] = ()) -> Experiment:
-    """The experiment, with the `destination` and `victim` of each step from `known` or from its own `targets`."""
+def bind_services(experiment: Experiment, known: Iterable[Target] = ()) -> Experiment:
+    """Returns the experiment with each step's `destination` and `victim` set from `known` or its `targets`."""
     given = {service.name: service for service in known}
     by_name = {service.name: service for service in experiment.targets} | given
     if not by_name:
@@ -26,7 +26,7 @@ def bound(experiment: Experiment, known: Iterable[Target] = ()) -> Experiment:
     steps = (
         replace(
             s,
-            destination=by_name.get(_service(s), s.destination),
+            destination=by_name.get(_called_service(s), s.destination),
             victim=given.get(s.service) or s.victim or by_name.get(s.service),
         )
         for s in experiment.faults
@@ -34,14 +34,14 @@ def bound(experiment: Experiment, known: Iterable[Target] = ()) -> Experiment:
     return replace(experiment, faults=tuple(steps))
 
 
-def links(experiment: Experiment) -> list[Node]:
-    """The links in front of those services, as nodes that nothing controls: a run opens them."""
-    called = (step.destination for step in bound(experiment).faults if step.destination)
+def link_nodes(experiment: Experiment) -> list[Node]:
+    """Returns the link proxies in front of the called services, as nodes without a driver for a run to open."""
+    called = (step.destination for step in bind_services(experiment).faults if step.destination)
     return [Node(n.name, n.address, n.upstream) for service in called for n in service.nodes if n.upstream]
 
 
-def problems(experiment: Experiment) -> list[Problem]:
-    steps = enumerate(bound(experiment).faults)
+def destination_problems(experiment: Experiment) -> list[Problem]:
+    steps = enumerate(bind_services(experiment).faults)
     found = [Problem(f"faults.{i}.{s.kind}.to", why) for i, s in steps if (why := _why_impossible(s))]
     if experiment.fails_each_call:
         why = "`each` pauses the run's normal traffic. Use it in an experiment without other faults, `pulse` or `until`."
@@ -64,6 +64,6 @@ def _why_impossible(step: Step) -> str:
     return ""
 
 
-def _service(step: Step) -> str:
+def _called_service(step: Step) -> str:
     to = step.fault.destination
     return to.name if to and not to.addresses else ""

@@ -81,7 +81,7 @@ class ExperimentReader(FaultReader):
     )
 
     def experiment(self, raw: object, make: Callable[..., T]) -> T:
-        """What `make` builds from the parts. Raises BadInput with every problem."""
+        """Reads all parts of the document, and passes them to `make`. Raises BadInput with every problem."""
         if isinstance(raw, Mapping) and ("apiVersion" in raw or ("method" in raw and "faults" not in raw)):
             raise BadInput([Problem("", FOREIGN)])
         data = self.mapping(raw, "", self.KEYS)
@@ -104,7 +104,7 @@ class ExperimentReader(FaultReader):
         steady = self.steady_states(
             data.get("steady_state") or _default_steady_state(journeys, inline, target)
         )
-        watch = None if data.get("watch") is None else self.watches(data["watch"])
+        watch = None if data.get("watch") is None else self.read_watches(data["watch"])
         named = {s.service: "steady_state" for s in steady if s.service}
         for service, key in ({**named, **{w.service: "watch" for w in watch or ()}}).items():
             if inline and service not in {DEPENDENTS, *(t.name for t in inline)}:
@@ -125,7 +125,7 @@ class ExperimentReader(FaultReader):
                     "This setting needs `recovery.after_each`. Turn that on, or use `at` to make the faults overlap.",
                 )
         if recovery.after_each:
-            steps = _turns.timed(steps, recovery.stable)
+            steps = _turns.assign_start_times(steps, recovery.stable)
         result = make(
             name=name,
             target=target,
@@ -135,7 +135,7 @@ class ExperimentReader(FaultReader):
             baseline=self.seconds(data, "baseline", "", 10.0),
             faults=losses.split(steps, target),
             together=self.yes_no(data.get("together"), "together"),
-            seed=self.seed(data.get("seed")),
+            seed=self.read_seed(data.get("seed")),
             recovery=recovery,
             abort_when=self.aborts(data.get("abort_when"), steady, journeys),
             expect=self.expect(data.get("expect", {})),
@@ -144,10 +144,10 @@ class ExperimentReader(FaultReader):
             journeys=journeys,
             load=self.load(data.get("load")),
             stored_journeys=self.yes_no(data.get("stored_journeys", True), "stored_journeys"),
-            surge=None if data.get("surge") is None else self.surge(data["surge"], recovery),
-            pace=None if data.get("pace") is None else self.pace(data["pace"]),
-            exited=self.exited(data.get("exited")),
-            burst=self.burst(data.get("burst")),
+            surge=None if data.get("surge") is None else self.read_surge(data["surge"], recovery),
+            pace=None if data.get("pace") is None else self.read_pace(data["pace"]),
+            exited=self.read_exited(data.get("exited")),
+            burst=self.read_burst(data.get("burst")),
             objectives=self.objectives(data.get("objectives")),
         )
         if self.problems:
@@ -158,18 +158,18 @@ class ExperimentReader(FaultReader):
         data = self.mapping(raw or {}, "objectives", _objectives.KEYS)
         return Objectives(**self.part(partial(_objectives.read, data, "objectives"), "objectives") or {})
 
-    def burst(self, raw: object) -> str:
+    def read_burst(self, raw: object) -> str:
         if raw not in (None, "jobs", "requests"):
             self.bad("burst", f"{raw!r} is unknown. Use `jobs` or `requests`.")
         return str(raw or "")
 
-    def exited(self, raw: object) -> str:
+    def read_exited(self, raw: object) -> str:
         if raw not in (None, "remember", "start"):
             self.bad("exited", f"{raw!r} is unknown. Use `remember` or `start`.")
         return str(raw or "")
 
     def service(self, raw: object, where: str) -> Target | None:
-        """With the secrets of its journeys sealed."""
+        """Reads one entry of `targets`, and seals the secrets of its journeys."""
         service = self.part(partial(Target.from_dict, raw, where), where)
         if service is None or not service.journeys:
             return service
@@ -206,7 +206,7 @@ class ExperimentReader(FaultReader):
         return journey
 
     def connection(self, raw: Any) -> Json:
-        """The parameters that were given, also those at their default, with secrets sealed."""
+        """Reads the parameters under `connection`, also those at their default, and seals their secrets."""
         try:
             connection = build(Connection, raw, "connection")
         except BadInput as error:
@@ -216,14 +216,14 @@ class ExperimentReader(FaultReader):
         every = dump(connection, defaults=True)
         return {name: every[name] for name in raw or ()} | dump(connection)
 
-    def seed(self, value: object) -> str:
+    def read_seed(self, value: object) -> str:
         if value is None:
             return ""
         if isinstance(value, bool) or not isinstance(value, str | int) or len(str(value)) > MAX_SEED_LENGTH:
             self.bad("seed", "Enter a number or a word, such as the seed in the report of a run.")
         return str(value).strip()
 
-    def watches(self, raw: object) -> tuple[Watch, ...]:
+    def read_watches(self, raw: object) -> tuple[Watch, ...]:
         watches: list[Watch] = []
         for where, item in self.items(raw, "watch"):
             data = self.mapping(
@@ -321,14 +321,14 @@ class ExperimentReader(FaultReader):
         after_each = self.yes_no(data.get("after_each"), "recovery.after_each")
         return Recovery(timeout, stable, after_each, self.seconds(data, "redelivery", "recovery", 0.0))
 
-    def pace(self, raw: object) -> Pace:
+    def read_pace(self, raw: object) -> Pace:
         switches = "measure", "few_logins", "closed_loop"
         data, reader = self.mapping(raw, "pace", ("max_rate", *switches)), JourneyReader(self.lines)
         rate = None if data.get("max_rate") is None else reader.rate(data["max_rate"], "pace.max_rate")
         self.problems += reader.problems
         return Pace(rate, *(self.yes_no(data.get(key), f"pace.{key}") for key in switches))
 
-    def surge(self, raw: object, recovery: Recovery) -> Surge:
+    def read_surge(self, raw: object, recovery: Recovery) -> Surge:
         data = self.mapping(raw, "surge", ("factor", "hold"))
         factor, hold = data.get("factor"), self.seconds(data, "hold", "surge", Surge.hold)
         if hold + recovery.stable > recovery.timeout:
@@ -344,7 +344,7 @@ class ExperimentReader(FaultReader):
     def aborts(
         self, raw: object, steady: tuple[SteadyState, ...], journeys: tuple[Journey, ...] = ()
     ) -> tuple[AbortCondition, ...]:
-        """A `journey` may be stored with a service, so only the run can tell whether it exists."""
+        """Reads `abort_when`. A `journey` may be stored with a service, so only the run can tell if it exists."""
         result = []
         names = [*(s.name for s in steady), *(journey.name for journey in journeys)]
         has_unread_probe = any(problem.where.startswith("steady_state.") for problem in self.problems)
@@ -388,12 +388,12 @@ class ExperimentReader(FaultReader):
                 f"{where}.impact", f"{impact!r} is unknown. Use `unaffected`, `slower`, `errors` or `down`."
             )
             impact = None
-        limits |= self.alerts(data, where)
+        limits |= self.read_alert_limits(data, where)
         if data.get("exclusive_lock") is not None:
             limits["exclusive_lock"] = self.yes_no(data["exclusive_lock"], f"{where}.exclusive_lock")
         return Expect(**limits, linearizable=linearizable, isolation=isolation, impact=impact)
 
-    def alerts(self, data: Json, where: str) -> Json:
+    def read_alert_limits(self, data: Json, where: str) -> Json:
         none = self.yes_no(data.get("no_alerts"), f"{where}.no_alerts")
         labels = self.part(
             partial(_alerts.labels.read, data.get("alert_labels") or {}), f"{where}.alert_labels"

@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any
 
 from engine.errors import shape, suggest
-from engine.experiment.reader import Reader, shown
+from engine.experiment.reader import Reader, format_duration
 from engine.formats import units
 from engine.formats.json_object import Json
 from engine.formats.text import join
@@ -99,6 +99,7 @@ class JourneyReader(Reader):
         return journey
 
     def check_marks(self, journey: Journey, where: str) -> None:
+        """Reports a journey with data checks that sends no test ID, or that polls a request which writes."""
         steps = journey.steps
         marked = [step for step in steps if {*MARKS} & {*templates.names(step.sent)}]
         if not marked and not all(effect.by for effect in journey.effects):
@@ -109,6 +110,7 @@ class JourneyReader(Reader):
             self.bad(f"{where}.steps.{steps.index(first)}.poll", why)
 
     def check_ids(self, effect: Effect, journey: Journey, where: str) -> None:
+        """Reports a data check whose `by`, `times` or `requires` can't work with the IDs that the steps keep."""
         if effect.by and effect.by not in journey.ids_of(effect):
             self.bad(
                 f"{where}.by",
@@ -127,10 +129,12 @@ class JourneyReader(Reader):
             self.bad(f"{where}.requires", why)
 
     def unique(self, names: Sequence[str], plural: str, where: str) -> None:
+        """Reports each name that occurs twice."""
         for name in sorted({name for name in names if name and names.count(name) > 1}):
             self.bad(where, f"Two {plural} have the name {name!r}. Choose another one.")
 
     def at_most(self, most: int, raw: object, where: str) -> list[tuple[str, Any]]:
+        """Returns the first `most` entries of a list with their places, and reports a longer list."""
         items = self.items(raw, where)
         if len(items) > most:
             self.bad(where, f"The list has {len(items):,} entries. Use at most {most}.")
@@ -162,7 +166,7 @@ class JourneyReader(Reader):
     def duration(self, data: Json, key: str, where: str, default: float, most: float) -> float:
         seconds = self.seconds(data, key, where, default, least=0.01)
         if seconds > most:
-            self.bad(f"{where}.{key}", f"{data[key]} is too long; at most {shown(most)}")
+            self.bad(f"{where}.{key}", f"{data[key]} is too long; at most {format_duration(most)}")
         return seconds
 
     def users(self, raw: object, where: str) -> int | None:
@@ -172,7 +176,7 @@ class JourneyReader(Reader):
         return None if raw is None else int(str(raw))
 
     def requests(self, raw: object, where: str, known: list[str]) -> tuple[Request, ...]:
-        """Adds the names that the requests keep to `known`."""
+        """Reads a list of requests, and adds the names that they keep to `known`."""
         requests = []
         for place, item in self.at_most(MAX_REQUESTS, raw, where):
             data = self.mapping(item, place, (*HTTP_KEYS, "keep", "service", "poll"))
@@ -213,8 +217,10 @@ class JourneyReader(Reader):
             service=self.text(data, "service", where).strip(),
             ca=self.text(data, "ca", where),
             verify=self.yes_no(data.get("verify", True), f"{where}.verify"),
-            multipart=multipart and file_bodies.sealed(multipart, known),
-            base64=self.expression(data, "base64", where, file_bodies.decoded) if "base64" in data else None,
+            multipart=multipart and file_bodies.seal_parts(multipart, known),
+            base64=self.expression(data, "base64", where, file_bodies.decode_base64)
+            if "base64" in data
+            else None,
             redirects_to=self.destination(data, where),
             poll=self.duration(data, "poll", where, 0.0, MAX_POLL) if "poll" in data else 0.0,
             descriptors=self._descriptors(data, where),
@@ -227,6 +233,7 @@ class JourneyReader(Reader):
         return [self.text({"descriptors": file}, "descriptors", where) for _, file in files] or ""
 
     def destination(self, data: Json, where: str) -> str:
+        """Reads the path or pattern under `redirects_to`."""
         pattern = self.text(data, "redirects_to", where).strip()
         if pattern and not re.match(r"[/*]|https?://", pattern):
             self.bad(f"{where}.redirects_to", 'Enter a path such as /orders/*, or "*" for any redirect.')
@@ -244,7 +251,7 @@ class JourneyReader(Reader):
                     self.bad(place, "A file can't have both `text` and `base64`. Remove one of them.")
                 for key in ("filename", "type", "text"):
                     self.text(file, key, place)
-                self.expression(file, "base64", place, file_bodies.decoded)
+                self.expression(file, "base64", place, file_bodies.decode_base64)
         return fields
 
     def check_names(self, text: str, where: str, known: Sequence[str]) -> None:
@@ -253,7 +260,7 @@ class JourneyReader(Reader):
                 self.bad(where, f"No earlier request keeps {{{name}}}; {suggest(name, known)}")
 
     def check_body(self, value: Any, where: str, known: Sequence[str]) -> None:
-        """Within a longer text, an unknown word in braces is no mistake: GraphQL has such words."""
+        """Reports unknown placeholders in a body. Braces within a longer text are no mistake, as in GraphQL."""
         if isinstance(value, str) and templates.PLACEHOLDER.fullmatch(value):
             self.check_names(value, where, known)
         elif isinstance(value, dict) and len(value) == 1 and value.get("mark", "") is None:
@@ -281,7 +288,7 @@ class JourneyReader(Reader):
         return templates.sealed_url(url)
 
     def grpc_method(self, text: str, where: str) -> str:
-        """It may follow the origin of a host that is no service."""
+        """Reads the name of a gRPC method, which may follow the origin of a host that is no service."""
         origin = found[0] if (found := re.match(r"https?://[\w.:\[\]-]+(?=/)", text)) else ""
         if not (path := grpc_methods.path_of(text.removeprefix(origin))):
             self.bad(where, "Enter a method with its service and package, such as shop.v1.Cart/AddItem.")
@@ -309,6 +316,7 @@ class JourneyReader(Reader):
         return statuses
 
     def expression(self, data: Json, key: str, where: str, read: Callable[[str], object]) -> str:
+        """Returns the text under `key`, and reports it if `read` can't parse it."""
         if text := self.text(data, key, where):
             self.part(partial(read, text), f"{where}.{key}")
         return text
@@ -411,6 +419,7 @@ class JourneyReader(Reader):
             )
 
     def check_keys_of(self, source: str, data: Json, where: str) -> None:
+        """Reports each key of a data check that does not apply to its way of reading, such as `sql`."""
         unused = {
             **dict.fromkeys(store_labels(), (*HTTP_KEYS, "find", "next", "cwd", "env")),
             "command": (*HTTP_KEYS, "service", "database", "next"),

@@ -31,8 +31,8 @@ class JourneyState:
     kind: str = KIND
 
 
-def states(experiment: Experiment) -> tuple[JourneyState, ...]:
-    """One for each of the experiment's journeys."""
+def journey_states(experiment: Experiment) -> tuple[JourneyState, ...]:
+    """Returns each of the experiment's journeys with its interval, tolerance and limits."""
     reader = ExperimentReader({})
     return tuple(
         JourneyState(
@@ -48,7 +48,7 @@ def states(experiment: Experiment) -> tuple[JourneyState, ...]:
 
 
 def read(document: object, lines: Lines | None = None) -> Journey:
-    """One journey, with its secrets sealed. Raises BadInput with every problem, at places such as `steps.0.post`."""
+    """Reads one journey and seals its secrets. Raises BadInput with problems at places like `steps.0.post`."""
     check_depth(document)
     reader = ExperimentReader({f".{place}".rstrip("."): line for place, line in (lines or {}).items()})
     journey = reader.journey(document, "")
@@ -58,8 +58,8 @@ def read(document: object, lines: Lines | None = None) -> Journey:
 
 
 @host_snapshot.once
-def of_service(service: Target) -> tuple[Journey, ...]:
-    """The journeys that are stored with the service, each with its name as `service`. Raises BadInput."""
+def stored_journeys_of(service: Target) -> tuple[Journey, ...]:
+    """Returns the journeys stored with the service, each with its name as `service`. Raises BadInput."""
     reader = ExperimentReader({})
     journeys = reader.stored_journeys(service, f"{service.name}.journeys")
     if reader.problems:
@@ -67,13 +67,13 @@ def of_service(service: Target) -> tuple[Journey, ...]:
     return tuple(replace(journey, service=service.name) for journey in journeys)
 
 
-def sealed(service: Target) -> Target:
-    """The service with the secrets of its journeys sealed. Raises BadInput."""
-    journeys = (replace(journey, service="").to_dict() for journey in of_service(service))
+def seal_journeys(service: Target) -> Target:
+    """Returns the service with the secrets of its journeys sealed. Raises BadInput."""
+    journeys = (replace(journey, service="").to_dict() for journey in stored_journeys_of(service))
     return replace(service, journeys=tuple(journeys)) if service.journeys else service
 
 
-def _paced(journey: Journey, experiment: Experiment, services: Sequence[Target]) -> Journey:
+def _apply_pace(journey: Journey, experiment: Experiment, services: Sequence[Target]) -> Journey:
     if (pace := experiment.pace) is None:
         return journey
     if pace.few_logins and journey.setup and not journey.users:
@@ -84,7 +84,9 @@ def _paced(journey: Journey, experiment: Experiment, services: Sequence[Target])
 
 
 def _free_name(name: str, taken: set[str], experiment: Experiment) -> str:
-    """Beside a service `vote`, the journey `vote` is `Vote`. Assessments and abort conditions know it by a number."""
+    """Returns a name that is not taken: `Vote` beside a service `vote`, or `vote 2` where an assessment or an abort
+    condition refers to the journey.
+    """
     numbered = (f"{name[:50]} {number}" for number in count(2))
     is_referred_to = experiment.pace or any(condition.of_journey for condition in experiment.abort_when)
     alike = [text.capitalize(name)] if name in experiment.watched and not is_referred_to else []
@@ -92,7 +94,7 @@ def _free_name(name: str, taken: set[str], experiment: Experiment) -> str:
 
 
 def with_all_journeys(experiment: Experiment, services: Sequence[Target]) -> Experiment:
-    """The experiment with every journey that its run performs, each with its service and a name of its own.
+    """Returns the experiment with every journey that its run performs, each with its service and a unique name.
 
     These are its own, and those of the target, the watched services and the target's dependents among `services`.
     Its own replace stored ones of the same name. Raises BadInput where a journey names none of the `services`.
@@ -101,12 +103,12 @@ def with_all_journeys(experiment: Experiment, services: Sequence[Target]) -> Exp
     involved = {experiment.target, *experiment.watched, *dependents(experiment.target, services)}
     involved = involved if experiment.stored_journeys else set()
     replaced = {(journey.service, journey.name) for journey in own}
-    stored = [j for service in services if service.name in involved for j in of_service(service)]
+    stored = [j for service in services if service.name in involved for j in stored_journeys_of(service)]
     taken, journeys = {*experiment.watched, *(state.name for state in experiment.steady_state)}, []
     for journey in (*own, *(j for j in stored if (j.service, j.name) not in replaced)):
         name = _free_name(journey.name, taken, experiment)
         taken.add(name)
-        journeys.append(_paced(replace(journey, name=name), experiment, services))
+        journeys.append(_apply_pace(replace(journey, name=name), experiment, services))
     known = {service.name for service in services}
     problems = [
         Problem("journeys", f"Journey {journey.name} names the unknown service “{name}”. Add that service.")

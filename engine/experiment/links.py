@@ -10,7 +10,7 @@ from engine.errors import EngineError
 from engine.records.events import CutPlan
 from engine.target import Target, blast_radius
 from engine.target.capabilities import Filter, Network, Packets
-from engine.target.topology import CLIENTS, Cuts, Pair, Topology, by_link, topology_of
+from engine.target.topology import CLIENTS, Cuts, Pair, Topology, list_links, topology_of
 
 CARRIER_NAMES = {"link": "link proxy", "kernel": "kernel rule", "lab": "lab switch", "linked": "link proxy"}
 MAX_MESH = 12  # nodes up to which every link is listed and drawn; links grow with the square of the nodes
@@ -42,13 +42,13 @@ class Link:
 
 
 def pairs(target: Target) -> list[Pair]:
-    """The ends of every link: the clients with each node, then the nodes with one another."""
+    """Returns the ends of every link: the clients with each node, then the nodes with one another."""
     names = [node.name for node in target.nodes]
     return [(CLIENTS, name) for name in names] + list(combinations(names, 2))
 
 
 def carriers(target: Target, *, filters: bool = False) -> dict[Pair, Carrier]:
-    """What could cut each direction (from, to) of each link.
+    """Returns what could cut each direction (from, to) of each link.
 
     With `filters`, only what can also cut single ports, or answer the packets that it cuts.
     """
@@ -57,7 +57,7 @@ def carriers(target: Target, *, filters: bool = False) -> dict[Pair, Carrier]:
 
 
 def carrier_of(target: Target, *, filters: bool = False) -> Callable[[str, str], Carrier]:
-    """`carriers`, for one sender and receiver at a time."""
+    """Returns a function that tells what could cut the link from one sender to one receiver."""
     of_packets = _node_carriers(target, Filter if filters else Packets)
     of_clients = of_packets if filters else _node_carriers(target, Network)
     return lambda sender, receiver: _carrier(sender, receiver, of_packets, of_clients)
@@ -68,21 +68,21 @@ def link_count(target: Target) -> int:
 
 
 def sample(links: Sequence[T], most: int = MAX_LISTED) -> list[T]:
-    """At most `most` of the links, evenly spread."""
+    """Returns at most `most` of the links, evenly spread."""
     taken = min(len(links), most)
     return [links[i * len(links) // taken] for i in range(taken)]
 
 
 def link_table(target: Target, cuts: Cuts = frozenset(), *, filters: bool = False) -> list[Link]:
-    """All links, with those of `cuts` marked."""
+    """Returns all links, with those in `cuts` marked."""
     return _rows(pairs(target), cuts, carrier_of(target, filters=filters))
 
 
 def listed_links(target: Target, cuts: Cuts = frozenset(), *, filters: bool = False) -> list[Link]:
-    """`link_table` for a page. Above MAX_MESH nodes: a sample of the blocked links, then those of the clients."""
+    """Returns the links for a page: all, or above MAX_MESH nodes some blocked ones and those of the clients."""
     if len(target.nodes) <= MAX_MESH:
         return link_table(target, cuts, filters=filters)
-    blocked = sample([(a, b) for a, b, _ in by_link(cuts) if CLIENTS not in (a, b)])
+    blocked = sample([(a, b) for a, b, _ in list_links(cuts) if CLIENTS not in (a, b)])
     of_clients = [(CLIENTS, node.name) for node in target.nodes]
     return _rows(blocked + of_clients, cuts, carrier_of(target, filters=filters))
 
@@ -114,7 +114,7 @@ class Cut:
 
 
 def preview(fault: Any, target: Target, leader: str | None) -> tuple[tuple[Cut, ...], str]:
-    """The links that a fault would cut, and in words what is decided only when it begins.
+    """Returns the links that a fault would cut, and in words what is decided only when it begins.
 
     `leader` is the current leader, None where it is unknown. A fault that cuts no links gives no cuts and "".
     Above MAX_MESH nodes the links may be a sample, and the words say so.
@@ -123,7 +123,7 @@ def preview(fault: Any, target: Target, leader: str | None) -> tuple[tuple[Cut, 
     if topology is None or not (topology.text() or topology.links):
         return (), ""
     by = carrier_of(target, filters=fault.filters)
-    blocked = by_link(topology.example(target, leader))
+    blocked = list_links(topology.example(target, leader))
     listed = blocked if len(target.nodes) <= MAX_MESH else sample(blocked)
     cuts = []
     for a, b, both in listed:
@@ -131,14 +131,14 @@ def preview(fault: Any, target: Target, leader: str | None) -> tuple[tuple[Cut, 
         names = dict.fromkeys(by(*pair).by or f"not possible: {by(*pair).why}" for pair in directions)
         cuts.append(Cut(a, b, both, ", ".join(names)))
     partly = f"{len(listed)} of {len(blocked):,} blocked links are listed" if listed != blocked else ""
-    return tuple(cuts), "; ".join(filter(None, (unsettled(topology, target, leader), partly)))
+    return tuple(cuts), "; ".join(filter(None, (describe_open_choice(topology, target, leader), partly)))
 
 
-def unsettled(topology: Topology, target: Target, leader: str | None) -> str:
-    """What is decided only when the fault begins, in words; "" where all is known."""
+def describe_open_choice(topology: Topology, target: Target, leader: str | None) -> str:
+    """Says what is decided only when the fault begins, or returns "" if all is known."""
     if any(blast_radius.duty_title(word, target) for word in topology.words):
         return "one example, because the nodes are chosen when the fault begins"
-    if topology.drawn(target):
+    if topology.is_random(target):
         return "one example, because the nodes are chosen at random"
     if topology.needs_leader:
         return f"with {leader} as the leader" if leader else "with the first node as the leader"
@@ -146,7 +146,7 @@ def unsettled(topology: Topology, target: Target, leader: str | None) -> str:
 
 
 def _node_carriers(target: Target, capability: type) -> dict[str, Carrier]:
-    """By node: the driver that offers `capability` there."""
+    """Returns for each node the driver that offers `capability` there, or why none does."""
     by_node = {}
     for node in target.nodes:
         try:
@@ -160,7 +160,7 @@ def _node_carriers(target: Target, capability: type) -> dict[str, Carrier]:
 def _carrier(
     sender: str, receiver: str, of_packets: dict[str, Carrier], of_clients: dict[str, Carrier]
 ) -> Carrier:
-    """Packets are dropped where they arrive, else where they leave; those of clients also in a link proxy."""
+    """Returns what can drop these packets: the receiver, else the sender, and for clients also a link proxy."""
     nodes = [name for name in (receiver, sender) if name != CLIENTS]
     for node in nodes:
         if by := of_packets[node].by:

@@ -11,7 +11,7 @@ from typing import cast
 from engine.errors import BadInput, Problem
 from engine.experiment.parts import Step
 from engine.faults import REGISTRY as FAULTS
-from engine.faults import Fault, named
+from engine.faults import Fault, find_fault_class
 from engine.faults.shared.loss import Loss
 from engine.formats.json_object import Json
 from engine.formats.text import join
@@ -45,7 +45,7 @@ def _parts_of(step: Step, target: str) -> list[Step]:
 
 
 def split_entries(entries: Iterable[Json], target: str) -> list[Json]:
-    """Does the same as `split` to the `faults` of a document that was accepted."""
+    """Returns an accepted document's `faults`, with each loss split into one entry for each service."""
     return [part for entry in entries for part in _parts_of_entry(entry, target) or [entry]]
 
 
@@ -79,7 +79,7 @@ def name_services(entries: Iterable[Json], by_place: Mapping[str, Sequence[str]]
 
 def _loss_in(entry: Json) -> Step | None:
     """Returns a step without its times if this entry of `faults` is a loss."""
-    name = next((key for key in entry if hasattr(named(key), "with_services")), "")
+    name = next((key for key in entry if hasattr(find_fault_class(key), "with_services")), "")
     return Step(0.0, 0.0, name, build(FAULTS.get(name), entry[name])) if name else None
 
 
@@ -99,14 +99,14 @@ def resolve(steps: Sequence[Step], target: str, services: Iterable[Target]) -> t
     return split(resolved, target)
 
 
-def _by_entry(steps: Sequence[Step]) -> list[list[Step]]:
+def _group_by_entry(steps: Sequence[Step]) -> list[list[Step]]:
     groups = groupby(enumerate(steps), key=lambda pair: id(pair[1].loss) if pair[1].loss else -pair[0])
     return [[step for _, step in group] for _, group in groups]
 
 
 def entry_numbers(steps: Sequence[Step]) -> list[int]:
     """Returns for each step the position of its entry among the `entries`."""
-    return [i for i, parts in enumerate(_by_entry(steps)) for _ in parts]
+    return [i for i, parts in enumerate(_group_by_entry(steps)) for _ in parts]
 
 
 def first_part(steps: Sequence[Step], step: Step) -> str:
@@ -116,7 +116,7 @@ def first_part(steps: Sequence[Step], step: Step) -> str:
 
 def entries(steps: Sequence[Step], target: str) -> tuple[Step, ...]:
     """Returns one step for each entry of the document, so that a loss stands in place of its parts."""
-    return tuple(_join_parts(parts, target) for parts in _by_entry(steps))
+    return tuple(_join_parts(parts, target) for parts in _group_by_entry(steps))
 
 
 def _join_parts(parts: Sequence[Step], target: str) -> Step:
@@ -128,7 +128,9 @@ def _join_parts(parts: Sequence[Step], target: str) -> Step:
     )
 
 
-def at_entries(problems: Iterable[Problem], steps: Sequence[Step], target: str) -> list[Problem]:
+def move_problems_to_entries(
+    problems: Iterable[Problem], steps: Sequence[Step], target: str
+) -> list[Problem]:
     """Moves each problem of a step to the entry of the document that the step comes from."""
     origins = list(zip(entry_numbers(steps), steps, strict=True))
     placed = []

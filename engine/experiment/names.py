@@ -29,14 +29,14 @@ class Renaming:
     def apply(self, document: Json) -> Json:
         """Returns a copy of a document that was once accepted. Its lists and mappings keep their shape."""
         probes: dict[str, str] = {}
-        return _changed(
+        return _change_values(
             document,
             target=self._service,
-            watch=_each(self._watch),
-            steady_state=_each(partial(self._steady_state, probes)),
-            abort_when=_each(partial(_changed, probe=lambda name: probes.get(name, name))),
-            faults=_each(partial(self._fault, str(document.get("target", "")))),
-            journeys=_each(self._journey),
+            watch=_for_each_entry(self._watch),
+            steady_state=_for_each_entry(partial(self._steady_state, probes)),
+            abort_when=_for_each_entry(partial(_change_values, probe=lambda name: probes.get(name, name))),
+            faults=_for_each_entry(partial(self._fault, str(document.get("target", "")))),
+            journeys=_for_each_entry(self._journey),
         )
 
     def _service(self, name: object) -> object:
@@ -44,44 +44,46 @@ class Renaming:
 
     def _watch(self, entry: object) -> object:
         if isinstance(entry, dict):
-            return _changed(entry, service=self._watch)
+            return _change_values(entry, service=self._watch)
         return entry if entry == DEPENDENTS else self._service(entry)
 
     def _steady_state(self, probes: dict[str, str], state: Json) -> Json:
-        """Adds to `probes` the name that the probe has from its service, which abort conditions use."""
-        renamed = _changed(state, service=self._service)
+        """Renames a probe's service. If the probe is named after that, it records the new name in `probes` for the abort
+        conditions.
+        """
+        renamed = _change_values(state, service=self._service)
         kind = state["probe"] if isinstance(state["probe"], str) else next(iter(state["probe"]))
         before, after = (f"{one.get('service')} {kind}" for one in (state, renamed))
         if state.get("name", before) != before:
             return renamed
         probes[before] = after
-        return _changed(renamed, name=lambda _: after)
+        return _change_values(renamed, name=lambda _: after)
 
     def _fault(self, target: str, step: Json) -> Json:
         service = str(step.get("service") or "").strip()
         nodes = partial(self._nodes, "" if service == target else service)
         parameters = partial(
-            _changed,
+            _change_values,
             to=self._destination,
             nodes=nodes,
             links=nodes,
             inside=nodes,
-            topology=partial(_topology, nodes),
+            topology=partial(_rename_in_topology, nodes),
             services=self._services,
         )
         kinds = {kind: parameters for kind in step if kind not in STEP_KEYS and isinstance(step[kind], dict)}
-        return _changed(step, service=self._service, **kinds)
+        return _change_values(step, service=self._service, **kinds)
 
     def _services(self, names: object) -> object:
-        """Several services may be written as one text with commas."""
+        """Renames the services in a list, or in one text with commas."""
         if isinstance(names, str) and "," in names:
             before = [name.strip() for name in names.split(",")]
             after = [str(self._service(name)) for name in before]
             return names if after == before else ", ".join(after)
-        return _each(self._service)(names)
+        return _for_each_entry(self._service)(names)
 
     def _destination(self, to: object) -> object:
-        """Leaves a destination with addresses of its own as it is."""
+        """Renames the service under `to`, unless the destination has addresses of its own."""
         return self._service(to) if to and not Destination.read(str(to)).addresses else to
 
     def _nodes(self, service: str, words: object) -> object:
@@ -96,23 +98,25 @@ class Renaming:
         return "".join(part if i % 2 else self.node(service, part) for i, part in enumerate(parts))
 
     def _journey(self, journey: Json) -> Json:
-        parts = dict.fromkeys(_PARTS_OF_JOURNEY, _each(partial(_changed, service=self._service)))
-        return _changed(journey, service=self._service, **parts)
+        parts = dict.fromkeys(
+            _PARTS_OF_JOURNEY, _for_each_entry(partial(_change_values, service=self._service))
+        )
+        return _change_values(journey, service=self._service, **parts)
 
 
-def _topology(rename_nodes: Callable[[str], object], text: str) -> str:
-    """The first word is the kind of topology. The words after `zone-from-zone` are tags."""
+def _rename_in_topology(rename_nodes: Callable[[str], object], text: str) -> str:
+    """Renames the nodes after the first word, which is the kind. The words after `zone-from-zone` are tags."""
     kind, _, nodes = text.strip().partition(" ")
     return f"{kind} {rename_nodes(nodes)}" if nodes and kind != "zone-from-zone" else text
 
 
 def _replace_text(value: object, replace: Callable[[str], str]) -> object:
-    """A name that YAML has read as a number stays a number unless it is replaced."""
+    """Applies `replace` to the value's text. A name that YAML read as a number stays one unless it changes."""
     text = str(value).strip()
     return value if (replaced := replace(text)) == text else replaced
 
 
-def _changed(mapping: T, /, **changes: Callable[[Any], object]) -> T:
+def _change_values(mapping: T, /, **changes: Callable[[Any], object]) -> T:
     """Returns a copy in which each function has changed the value of its key, where that is set."""
     if not isinstance(mapping, dict):
         return mapping
@@ -120,6 +124,6 @@ def _changed(mapping: T, /, **changes: Callable[[Any], object]) -> T:
     return cast(T, mapping | {key: change(mapping[key]) for key, change in present.items()})
 
 
-def _each(change: Callable[[Any], object]) -> Callable[[Any], object]:
-    """A list with one entry may be written as that entry."""
+def _for_each_entry(change: Callable[[Any], object]) -> Callable[[Any], object]:
+    """Returns a function that changes each entry of a list, or a single entry written without the list."""
     return lambda part: [change(entry) for entry in part] if isinstance(part, list) else change(part)

@@ -32,7 +32,7 @@ class Objectives(JsonObject):
 
     @property
     def loss_in_words(self) -> str:
-        """`at most 5 lost`, `at most 10 s of writes lost`, or "" if no write may be lost."""
+        """Returns words such as `at most 5 lost`, or "" if no write may be lost."""
         if not self.allows_loss(1, 0.0):
             return ""
         count = "" if self.max_lost_writes is None else f"at most {self.max_lost_writes:,} lost"

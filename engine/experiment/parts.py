@@ -95,7 +95,7 @@ class SteadyState:
 
     @property
     def joins(self) -> str:
-        """What makes the service good: `any` node, `all` that are checked, or its `entry` address."""
+        """Returns what makes the service good: `any` node, `all` that are checked, or its `entry` address."""
         return "entry" if self.entry and self.probe.joins == "any" else self.probe.joins
 
     @property
@@ -103,7 +103,7 @@ class SteadyState:
         return self.probe.connects and self.probe.per_node
 
     def on(self, service: Target) -> "SteadyState":
-        """The same, with the timeout of the service's connection where it has none of its own."""
+        """Returns the probe with the timeout of the service's connection, unless it has its own."""
         if not self.inherits_timeout or service.connection.timeout is None:
             return self
         return replace(self, timeout=service.connection.timeout, inherits_timeout=False)
@@ -152,31 +152,31 @@ class Step:
         return self.naming_service(self.fault.announced(service))
 
     def windows(self, dice: random.Random) -> list[tuple[float, float]]:
-        """The (start, duration) of each period in which the fault is active, in seconds after the baseline."""
+        """Returns the (start, duration) of each active period of the fault, in seconds after the baseline."""
         if self.rhythm is None:
             return [(self.at, self.duration)]
         return [(self.at + start, length) for start, length in self.rhythm.windows(self.duration, dice)]
 
-    def addressed(self) -> Fault:
-        """The fault, with the addresses that the service in its `to` has now. Raises Refused where it has none."""
+    def fault_with_addresses(self) -> Fault:
+        """Returns the fault with the present addresses of the service in its `to`. Raises Refused without any."""
         if (service := self.destination) is None:
             to = self.fault.destination
             if not to or to.is_service or not (others := advertised_addresses.advertised_at(to.name)):
                 return self.fault
-            return self._to(Destination.of(to.name, [to.name, *others]))
+            return self._fault_with_destination(Destination.of(to.name, [to.name, *others]))
         with suppress(EngineError):  # the nodes that were found last remain
             service = find(service)
         known = [a for node in service.nodes_and_entry if not node.absent for a in called_at(node)]
         if not (
-            to := Destination.of(service.name, [*known, *advertised_addresses.advertised(service)])
+            to := Destination.of(service.name, [*known, *advertised_addresses.find_advertised(service)])
         ).addresses:
             raise Refused(
                 f"Can't inject faults into calls to {service.name}: it has no address.",
                 "Enter a host and port.",
             )
-        return self._to(to)
+        return self._fault_with_destination(to)
 
-    def _to(self, to: Destination) -> Fault:
+    def _fault_with_destination(self, to: Destination) -> Fault:
         changed: Json = {"to": to.text()}
         return replace(self.fault, **changed)
 
@@ -196,14 +196,14 @@ class Step:
             if isinstance(driver, Wrap) and any(Wrap in way for way in ways_of(self.fault.required())):
                 self.fault.capture(driver, node)  # some programs take no notice of what they run under
         _comeback.rehearse(self.fault, target)
-        (fault := self.addressed()).rehearse(target)
+        (fault := self.fault_with_addresses()).rehearse(target)
         _comeback.rehearse_remote_nodes(self.fault, target)
         if isinstance(fault, link_faults.LinkFault) and self.uses_tls:
             fault.refuse_encrypted(target)
 
     @property
     def uses_tls(self) -> bool:
-        """Whether the calls to its destination are known to be encrypted."""
+        """Returns whether the calls to the fault's destination are known to be encrypted."""
         if self.destination:
             return self.destination.connection.tls
         to = self.fault.destination
@@ -303,11 +303,11 @@ class Expect:
 
     @property
     def loss(self) -> Objectives:
-        """Its limits on data loss."""
+        """Returns the limits on data loss as objectives."""
         return Objectives(rpo=self.lost_for, max_lost_writes=self.lost_writes)
 
     def with_limits(self, own: "Expect | None") -> "Expect":
-        """These expectations, with each limit that `own` sets in place of the same one."""
+        """Returns these expectations, with each limit that `own` sets in place of the same one."""
         limits = vars(own).items() if own else ()
         return replace(self, **{name: limit for name, limit in limits if limit is not None})
 

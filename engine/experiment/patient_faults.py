@@ -4,7 +4,7 @@ from engine.experiment import Experiment, Step
 
 
 def awaits_timeouts(experiment: Experiment, step: Step) -> bool:
-    """Whether the run must see callers give up, and a journey could hang up before they do."""
+    """Returns whether the run must see callers give up, and a journey could hang up before they do."""
     if step.until and step.until.timeouts:
         return True
     limit = experiment.expect.gives_up_within or 0.0
@@ -12,6 +12,6 @@ def awaits_timeouts(experiment: Experiment, step: Step) -> bool:
 
 
 def may_wait(experiment: Experiment) -> bool:
-    """Not where a journey can abort the run, since its failures would come late."""
+    """Returns whether requests may outlast their timeout. Not if a journey can abort the run: it would fail late."""
     names = {journey.name for journey in experiment.journeys}
     return names.isdisjoint(condition.probe for condition in experiment.abort_when)

@@ -96,7 +96,7 @@ class Plan:
 
 
 def plan(experiment: Experiment, target: Target, seed: str = "", leader: str | None = None) -> Plan:
-    """The timeline; raises BadInput where a step is impossible on `target`.
+    """Returns the timeline of a run. Raises BadInput if a step is impossible on `target`.
 
     `seed` is that of the run, unless the experiment has its own. Without any, random moments are not known yet, and
     such a step is one period.
@@ -114,39 +114,43 @@ def plan(experiment: Experiment, target: Target, seed: str = "", leader: str | N
         phases.append(PlannedPhase("fault", start, end))
     phases.append(PlannedPhase("recovery", end, end + experiment.recovery.timeout))
     steps: list[PlannedStep] = []
-    for i, step in enumerate(destinations.bound(experiment).faults):
-        periods = _planned(i, step, step.service_in(target), start, seed, None if step.service else leader)
+    for i, step in enumerate(destinations.bind_services(experiment).faults):
+        periods = _plan_periods(
+            i, step, step.service_in(target), start, seed, None if step.service else leader
+        )
         if step.loss:
             first = losses.first_part(experiment.faults, step)
             periods = [replace(period, loss=step.loss.place.loss, part_of=first) for period in periods]
         steps += periods
     installs = tuple(extras.to_install(plug_ins(experiment, target)).values())
-    backends = _backends.lines(step.service_in(target) for step in destinations.bound(experiment).faults)
+    backends = _backends.describe_backends(
+        step.service_in(target) for step in destinations.bind_services(experiment).faults
+    )
     return Plan(phases[-1].end, tuple(phases), tuple(steps), experiment.watched, installs, tuple(backends))
 
 
 def notes(experiment: Experiment, target: Target) -> list[str]:
     """Names what the faults would take on this host. No event has these sentences, since they contain paths."""
-    steps = destinations.bound(experiment).faults
+    steps = destinations.bind_services(experiment).faults
     found = [note for step in steps for note in step.fault.plan_notes(step.service_in(target))]
     services = [target, *experiment.targets, *(step.service_in(target) for step in steps)]
     return list(dict.fromkeys([*found, *losses.notes(steps, services)]))
 
 
 def plug_ins(experiment: Experiment, *services: Target) -> list[str]:
-    """The names of the probes, kinds and drivers that a run with these services uses."""
+    """Returns the names of the probes, kinds and drivers that a run with these services uses."""
     known = (*services, *experiment.watched_targets, *experiment.targets)
     return [*(name for s in known for name in s.plug_ins), *(state.kind for state in experiment.steady_state)]
 
 
-def times(i: int, step: Step, seed: str) -> list[tuple[str, float, float]]:
-    """(id, start, duration) of each period in which step `i` is active, in seconds after the baseline."""
+def active_periods(i: int, step: Step, seed: str) -> list[tuple[str, float, float]]:
+    """Returns the (id, start, duration) of each period of step `i`, in seconds after the baseline."""
     windows = step.windows(random.Random(f"{seed} {i}"))
     ids = [f"f{i}"] if len(windows) == 1 else [f"f{i}.{k}" for k in range(1, len(windows) + 1)]
     return [(id, start, length) for id, (start, length) in zip(ids, windows, strict=True)]
 
 
-def _planned(
+def _plan_periods(
     i: int, step: Step, target: Target, baseline: float, seed: str, leader: str | None
 ) -> list[PlannedStep]:
     names = {node.name for node in target.nodes}
@@ -156,11 +160,11 @@ def _planned(
     line = step.announced(target)
     line += ", during the previous fault" if step.during else ""
     line += f", until {step.until.text()}" if step.until else ""
-    periods = times(i, step, seed)
+    periods = active_periods(i, step, seed)
     if isinstance(step.rhythm, Moments) and not seed:
         line = f"{line}, at random moments: {step.rhythm.text()}"
         periods = [(f"f{i}", step.at, step.duration)]
-    at_most, measured = reach(step, target), step.fault.is_measured(target)
+    at_most, measured = describe_reach(step, target), step.fault.is_measured(target)
     cuts, open = links.preview(step.fault, target, leader)
     return [
         PlannedStep(
@@ -181,15 +185,15 @@ def _planned(
 
 
 def problems_of(experiment: Experiment, target: Target) -> list[Problem]:
-    """Why it is impossible on `target`: no client for the workload; blast radius, capability, cap, overlap."""
+    """Returns why the experiment is impossible on `target`, such as a missing client, capability or blast radius."""
     try:
         experiment = experiment.with_lost_services([*experiment.targets, target])
     except BadInput as error:
         return list(error.problems)
     problems = _missing_extras(experiment, target) + _workload_problems(experiment, target)
-    problems += probe_problems(experiment, target) + destinations.problems(experiment)
+    problems += probe_problems(experiment, target) + destinations.destination_problems(experiment)
     by_service: dict[str, dict[int, Step]] = {}
-    for i, step in enumerate(destinations.bound(experiment).faults):
+    for i, step in enumerate(destinations.bind_services(experiment).faults):
         by_service.setdefault(step.service, {})[i] = step
     for name, steps in by_service.items():
         first = next(iter(steps.values()))
@@ -199,11 +203,11 @@ def problems_of(experiment: Experiment, target: Target) -> list[Problem]:
             problems.append(Problem("", f"Can't target {service.name}: {why}"))
         else:
             problems += _fault_problems(experiment, steps, service)
-    return losses.at_entries(problems, experiment.faults, experiment.target)
+    return losses.move_problems_to_entries(problems, experiment.faults, experiment.target)
 
 
 def _why_no_faults(step: Step, target: Target) -> str:
-    """Why the service that the step names can't get any fault; "" if it can."""
+    """Returns why the service that the step names can't get any fault, or "" if it can."""
     try:
         service = step.service_in(target)
     except EngineError as error:
@@ -215,8 +219,8 @@ def _why_no_faults(step: Step, target: Target) -> str:
 
 
 def _fault_problems(experiment: Experiment, steps: Mapping[int, Step], target: Target) -> list[Problem]:
-    """`steps` are all that hit the service `target`, by their index."""
-    problems, turns = [], _turns.numbers(experiment.faults)
+    """Returns where one service's faults exceed its blast radius, lack support or collide. `steps` are by index."""
+    problems, turns = [], _turns.turn_indexes(experiment.faults)
     most: dict[int, int] = {}  # by step: the nodes that it can hit
     certain: dict[int, Set[str]] = {}  # and those that it hits in any case
     refused: dict[int, str] = {}
@@ -266,7 +270,7 @@ def _workload_problems(experiment: Experiment, target: Target) -> list[Problem]:
 def _conflicts(
     experiment: Experiment, i: int, overlapping: list[int], certain: Mapping[int, Set[str]]
 ) -> Iterator[str]:
-    """The nodes of step `i` that have the fault of an earlier step at the same time, in words."""
+    """Yields a sentence for the nodes of step `i` that have an earlier step's fault at the same time."""
     for j in () if experiment.together else overlapping:
         if j < i and (shared := certain[i] & certain[j]):
             kinds = f"{experiment.faults[j].kind} and {experiment.faults[i].kind}"
@@ -280,11 +284,11 @@ def _overlap(a: Step, b: Step) -> bool:
     return b.at < a.at + a.duration and a.at < b.at + b.duration
 
 
-def reach(step: Step, target: Target) -> str:
-    """How many nodes the step hits, and how many it may: `at most 1 of 3 nodes at once (…)`."""
+def describe_reach(step: Step, target: Target) -> str:
+    """Says how many nodes the step hits and may hit, as in `at most 1 of 3 nodes at once (…)`."""
     target = step.service_in(target)
     most = step.fault.max_nodes(target)
     return (
         f"at most {most} of {count(len(target.nodes), 'node')} at once "
-        f"(the {target.environment} environment allows {blast_radius.allowed(target)})"
+        f"(the {target.environment} environment allows {blast_radius.max_faulty_nodes(target)})"
     )

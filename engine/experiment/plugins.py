@@ -26,13 +26,13 @@ OF_STORES: list[Family[Any]] = [  # these have no group of their own
 ]
 
 
-def loaded() -> list[EntryPoint]:
-    """A store is listed once, and not with each of its files."""
+def loaded_plugins() -> list[EntryPoint]:
+    """Returns the entry points of the plug-ins that work. A store is listed once, not with each of its files."""
     entries = (family.entry(name) for family in FAMILIES.values() for name in family.all())
     return [entry for entry in entries if entry and entry in declared()]
 
 
-def skipped() -> list[Skipped]:
+def skipped_plugins() -> list[Skipped]:
     strays = [
         Skipped(entry, f"chaosboard has no such group; {suggest(entry.family, FAMILIES)}")
         for entry in declared()

@@ -22,7 +22,7 @@ class Obstacle:
 
 
 def find(fault: str, parameters: Json, service: Target, others: Sequence[Target] = ()) -> Obstacle | None:
-    """Makes the checks of a run's preflight, and changes nothing.
+    """Returns what would keep the fault from working now, by the checks of a run's preflight. It changes nothing.
 
     `others` are the services that call this one, and those that it calls.
     """
@@ -33,24 +33,24 @@ def find(fault: str, parameters: Json, service: Target, others: Sequence[Target]
     if (to := step.fault.destination) and to.is_service:
         step = replace(step, destination=next((s for s in (service, *others) if s.name == to.name), None))
     with host_snapshot.taken():
-        obstacle = _check(step, service)
+        obstacle = _rehearse_step(step, service)
         if obstacle and step.fault.why_not_supported(service):
-            return _through_caller(obstacle, step, service, others)
+            return _offer_fault_on_calls(obstacle, step, service, others)
         if not obstacle:
-            return _bypassed(step, service, others)
+            return _socket_obstacle(step, service, others)
     return obstacle
 
 
-def _bypassed(step: Step, service: Target, others: Sequence[Target]) -> Obstacle | None:
+def _socket_obstacle(step: Step, service: Target, others: Sequence[Target]) -> Obstacle | None:
     """Refuses a network fault if all the calls that it is for go over Unix sockets."""
-    links = socket_calls.links(step.fault, service, others)
+    links = socket_calls.affected_links(step.fault, service, others)
     if not links or not all(link.uses_socket() for link in links):
         return None
     refusal = links[0].refusal()
     return Obstacle(refusal.message, refusal.remedy)
 
 
-def _check(step: Step, service: Target) -> Obstacle | None:
+def _rehearse_step(step: Step, service: Target) -> Obstacle | None:
     try:
         if not service.nodes:
             raise Refused(f"No node of {service.name} was found.", "Start the service.")
@@ -61,12 +61,14 @@ def _check(step: Step, service: Target) -> Obstacle | None:
         step.rehearse(service)
     except EngineError as error:
         fix = error.fix and replace(error.fix, service=service.name)
-        remedy = _restart(service) + "." if fix and fix.kind == "exec" else error.remedy
+        remedy = _restart_advice(service) + "." if fix and fix.kind == "exec" else error.remedy
         return Obstacle(error.message, remedy, fix)
     return None
 
 
-def _through_caller(obstacle: Obstacle, step: Step, service: Target, others: Sequence[Target]) -> Obstacle:
+def _offer_fault_on_calls(
+    obstacle: Obstacle, step: Step, service: Target, others: Sequence[Target]
+) -> Obstacle:
     """Offers the same fault on the calls to the service, where that works now or needs only `exec`."""
     fault = step.fault
     if not isinstance(fault, link_faults.LinkFault) or fault.to:
@@ -78,15 +80,15 @@ def _through_caller(obstacle: Obstacle, step: Step, service: Target, others: Seq
     offers = []
     callers = [other for other in others if service.name in other.depends_on]
     for caller in [one for one in callers if one.kind != WORKER] or callers:  # no user waits for a worker
-        if (found := _check(on_calls, caller)) is None:
+        if (found := _rehearse_step(on_calls, caller)) is None:
             remedy = f"Choose the calls from {caller.name} to {service.name} instead."
             return Obstacle(obstacle.message, remedy, Fix("calls", service=caller.name, to=service.name))
         if found.fix and found.fix.kind == "exec":
-            remedy = f"{_restart(caller)}, then choose its calls to {service.name}."
+            remedy = f"{_restart_advice(caller)}, then choose its calls to {service.name}."
             offers.append(Obstacle(obstacle.message, remedy, found.fix))
     return offers[0] if offers else obstacle
 
 
-def _restart(service: Target) -> str:
+def _restart_advice(service: Target) -> str:
     nodes = f"each node of {service.name}" if len(service.nodes) > 1 else service.name
     return f"Restart {nodes} with chaosboard exec in front of its command"

@@ -5,8 +5,8 @@ from engine.parameters import Privilege, privileges
 from engine.target.connection import Connection
 
 
-def of_experiment(experiment: Experiment) -> list[Privilege]:
-    """Each with its place, such as `faults.0.exec.command`; the faults are numbered by their time."""
+def privileges_needed(experiment: Experiment) -> list[Privilege]:
+    """Returns each privilege with its place, such as `faults.0.exec.command`. Faults are numbered by time."""
     taken = privileges(Connection().over(experiment.connection), "connection")
     for i, step in enumerate(experiment.faults):
         taken += privileges(step.fault, f"faults.{i}.{step.kind}")

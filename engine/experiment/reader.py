@@ -13,7 +13,7 @@ MAX_DURATION = 24 * 3600.0  # seconds, of anything in an experiment
 T = TypeVar("T")
 
 
-def shown(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     return units.show(seconds, "duration")
 
 
@@ -25,10 +25,11 @@ class Reader:
         self.problems: list[Problem] = []
 
     def bad(self, where: str, message: str) -> None:
+        """Notes a problem at this place of the document, with its line."""
         self.problems.append(Problem(where, message, document.line_of(self.lines, where)))
 
     def part(self, read: Callable[[], T], where: str = "") -> T | None:
-        """What `read` gives, or None after noting its problems."""
+        """Returns the result of `read`, or None after noting the problems that it raised."""
         try:
             return read()
         except BadInput as error:
@@ -66,9 +67,9 @@ class Reader:
         if value is None:
             return default
         if value < least:
-            self.bad(place, f"{data[key]} is too short; at least {shown(least)}")
+            self.bad(place, f"{data[key]} is too short; at least {format_duration(least)}")
         if value > MAX_DURATION:
-            self.bad(place, f"{data[key]} is too long; at most {shown(MAX_DURATION)}")
+            self.bad(place, f"{data[key]} is too long; at most {format_duration(MAX_DURATION)}")
         return min(value, MAX_DURATION)
 
     def yes_no(self, value: object, where: str) -> bool:
@@ -78,7 +79,7 @@ class Reader:
         return words.get(str(value).lower(), False)
 
     def one_of(self, data: Mapping[str, Any], keys: tuple[str, ...], noun: str, where: str) -> str | None:
-        """The one key of `data` that is not among `keys`."""
+        """Returns the one key of `data` that is not among `keys`, or None after noting a problem."""
         names = [key for key in data if key not in keys]
         if len(names) == 1:
             return names[0]

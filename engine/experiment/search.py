@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from engine.experiment import Step, losses
-from engine.experiment.reader import shown
+from engine.experiment.reader import format_duration
 from engine.formats.text import count, join
 from engine.records.verdict import Verdict, worst
 from engine.target import Target
@@ -37,23 +37,23 @@ def why_not_searchable(faults: Schedule) -> str:
 def next_schedule(
     faults: Schedule, tries: Sequence[Try], seed: str, possible: Callable[[Schedule], bool]
 ) -> Schedule | None:
-    """What to try after `tries`, of which the oldest is the first; None where nothing is left.
+    """Returns the schedule to try after `tries`, which begin with the oldest, or None if nothing is left.
 
     `faults` are those of the experiment. The same `seed` and the same outcomes lead to the same schedules.
     """
     smallest = weakest(tries)
-    options = _smaller(smallest) if smallest else _drawn(faults, random.Random(seed))
+    options = _smaller_schedules(smallest) if smallest else _draw_schedules(faults, random.Random(seed))
     tried = [one.schedule for one in tries]
     return next((schedule for schedule in options if schedule not in tried and possible(schedule)), None)
 
 
 def weakest(tries: Sequence[Try]) -> Schedule | None:
-    """The smallest schedule that failed: after the first one, only parts of it are tried."""
+    """Returns the smallest schedule that failed, which is the latest: after one, only its parts are tried."""
     return next((one.schedule for one in reversed(tries) if one.verdict is Verdict.VIOLATED), None)
 
 
 def verdict_of(tries: Sequence[Try]) -> Verdict:
-    """A search passes only if each of its runs did. An inconclusive one may hide the weakness."""
+    """Returns the worst verdict of the runs, since an inconclusive one may hide the weakness."""
     return worst(one.verdict for one in tries)
 
 
@@ -87,48 +87,48 @@ def _verdicts_of_smaller(tries: Sequence[Try]) -> list[Verdict | None]:
     """Returns the verdict of each schedule that is one step smaller than the weakest, or None if it was not tried."""
     return [
         next((one.verdict for one in tries if one.schedule == smaller), None)
-        for smaller in _smaller(weakest(tries) or ())
+        for smaller in _smaller_schedules(weakest(tries) or ())
     ]
 
 
 def in_words(schedule: Schedule, target: Target) -> str:
-    """`kill api1 for 5s and pause api2 for 3s after 2s`."""
-    return join([f"{step.announced(target)} {_times(step)}" for step in schedule])
+    """Returns words such as `kill api1 for 5s and pause api2 for 3s after 2s`."""
+    return join([f"{step.announced(target)} {_describe_times(step)}" for step in schedule])
 
 
-def _times(step: Step) -> str:
-    return f"for {shown(step.duration)}{f' after {shown(step.at)}' if step.at else ''}"
+def _describe_times(step: Step) -> str:
+    return f"for {format_duration(step.duration)}{f' after {format_duration(step.at)}' if step.at else ''}"
 
 
-def _drawn(faults: Schedule, dice: random.Random) -> Iterator[Schedule]:
-    """Random parts of `faults`, shortened and moved within their time. Many begin together, which harms most."""
+def _draw_schedules(faults: Schedule, dice: random.Random) -> Iterator[Schedule]:
+    """Yields random parts of `faults`, shortened and moved in time. Many begin together, which harms most."""
     end = max((step.at + step.duration for step in faults), default=0.0)
     for _ in range(MAX_DRAWS if faults else 0):
         steps = dice.sample(faults, dice.randint(1, len(faults)))
-        shortened = [_lasting(step, step.duration * dice.choice((0.5, 1.0, 1.0))) for step in steps]
+        shortened = [_with_duration(step, step.duration * dice.choice((0.5, 1.0, 1.0))) for step in steps]
         starts = [min(dice.choice((0.0, 0.0, 0.25, 0.5)) * end, end - step.duration) for step in shortened]
-        yield _ordered(
+        yield _order_from_zero(
             replace(step, at=round(start, 1)) for step, start in zip(shortened, starts, strict=True)
         )
 
 
-def _smaller(schedule: Schedule) -> Iterator[Schedule]:
-    """The schedule without one of its faults, then with one of them lasting half as long."""
+def _smaller_schedules(schedule: Schedule) -> Iterator[Schedule]:
+    """Yields the schedule without each of its faults, and then with each lasting half as long."""
     for i in range(len(schedule) if len(schedule) > 1 else 0):
-        yield _ordered(schedule[:i] + schedule[i + 1 :])
+        yield _order_from_zero(schedule[:i] + schedule[i + 1 :])
     for i, step in enumerate(schedule):
-        if (shorter := _lasting(step, step.duration / 2)) != step:
-            yield _ordered((*schedule[:i], shorter, *schedule[i + 1 :]))
+        if (shorter := _with_duration(step, step.duration / 2)) != step:
+            yield _order_from_zero((*schedule[:i], shorter, *schedule[i + 1 :]))
 
 
-def _lasting(step: Step, seconds: float) -> Step:
-    """The step with this duration; one with a rhythm stays as it is, since its periods have to fit."""
+def _with_duration(step: Step, seconds: float) -> Step:
+    """Returns the step with this duration. One with a rhythm stays as it is, since its periods have to fit."""
     if step.rhythm or step.duration <= SHORTEST:
         return step
     return replace(step, duration=round(max(seconds, SHORTEST), 1))
 
 
-def _ordered(steps: Iterable[Step]) -> Schedule:
-    """The steps by their start, as experiments have them. The first begins at once."""
+def _order_from_zero(steps: Iterable[Step]) -> Schedule:
+    """Sorts the steps by their start, and shifts them so that the first begins at once."""
     by_start = sorted(steps, key=lambda step: step.at)
     return tuple(replace(step, at=round(step.at - by_start[0].at, 1)) for step in by_start)

@@ -21,7 +21,7 @@ LISTS = {
 
 
 def accept(data: object, lines: Lines | None = None) -> Experiment:
-    """`Experiment.from_dict` for a new or changed document. Raises BadInput also past a limit, before the work."""
+    """Reads a new or changed experiment. Raises BadInput also if it exceeds a size limit, before the work."""
     if isinstance(data, Mapping):
         _refuse(_too_long(data), lines)
     document.check_size(data)
@@ -34,7 +34,7 @@ def accept(data: object, lines: Lines | None = None) -> Experiment:
 
 
 def _too_long(data: Mapping[str, object]) -> dict[str, str]:
-    """What is wrong, by the place of each list that is too long."""
+    """Returns a message for each list that is too long, by its place."""
     found = {
         key: f"The list has {len(entries):,} {noun}. Use at most {MAX_ENTRIES}."
         for key, noun in LISTS.items()

@@ -21,7 +21,7 @@ class Pulse:
 
     @classmethod
     def read(cls, text: str, duration: float) -> "Pulse":
-        """Raises ValueError where `text` is no pulse, or one that does not fit into `duration` seconds."""
+        """Parses `2s on, 3s off`. Raises ValueError if it is no pulse, or repeats too often in `duration` seconds."""
         match = re.fullmatch(r"\s*(\S+)\s+on,?\s+(\S+)\s+off\s*", text)
         if not match:
             raise ValueError(f"{text!r} is not a pulse; write it like 2s on, 3s off")
@@ -39,7 +39,7 @@ class Pulse:
         return max(math.ceil(round(duration / (self.on + self.off), 6)), 1)
 
     def windows(self, duration: float, dice: random.Random) -> list[tuple[float, float]]:
-        """(start, length) of each `on` part within `duration` seconds; the last may be cut short."""
+        """Returns the (start, length) of each `on` part within `duration` seconds. The last may be cut short."""
         whole = self.on + self.off
         starts = [i * whole for i in range(self.repetitions(duration))]
         return [(start, min(self.on, duration - start)) for start in starts]
@@ -55,7 +55,7 @@ class Moments:
 
     @classmethod
     def read(cls, text: str, duration: float) -> "Moments":
-        """Raises ValueError where `text` names no moments, or they do not fit into `duration` seconds."""
+        """Parses `3 of 2s`. Raises ValueError if it names no moments, or they don't fit into `duration` seconds."""
         match = re.fullmatch(r"\s*(\d+)\s+of\s+(\S+)\s*", text)
         if not match or not 1 <= int(match[1]) <= MAX_WINDOWS:
             raise ValueError(
@@ -72,7 +72,7 @@ class Moments:
         return f"{self.count} of {units.show(self.each, 'duration')}"
 
     def windows(self, duration: float, dice: random.Random) -> list[tuple[float, float]]:
-        """(start, length) of each moment, in order; the same dice give the same moments."""
+        """Returns the (start, length) of each moment, in order. The same dice give the same moments."""
         spare = duration - self.count * self.each
         gaps = sorted(dice.uniform(0.0, spare) for _ in range(self.count))
         return [(gap + i * self.each, self.each) for i, gap in enumerate(gaps)]

@@ -23,7 +23,7 @@ class Comparison:
     bound: float
 
     def holds(self, value: float | None) -> bool:
-        """Whether `value` satisfies the comparison; None, for nothing measured, never does."""
+        """Returns whether `value` satisfies the comparison. None, for nothing measured, never does."""
         return value is not None and bool(OPERATORS[self.sign](value, self.bound))
 
     @property
@@ -37,7 +37,7 @@ class Comparison:
         return f"{self.measure} {self.text()}"
 
     def in_words(self) -> str:
-        """`availability below 20%`."""
+        """Returns words such as `availability below 20%`."""
         return f"{self.measure} {WORDS[self.sign]} {text.limit(self.bound, self.unit)}"
 
 
@@ -62,7 +62,7 @@ class Tolerance:
     comparisons: tuple[Comparison, ...]
 
     def broken(self, values: Mapping[str, float | None]) -> list[Comparison]:
-        """The comparisons that `values` (measure -> value in base units) do not satisfy."""
+        """Returns the comparisons that `values` don't satisfy. It has each measure in base units."""
         return [c for c in self.comparisons if not c.holds(values.get(c.measure))]
 
     def bound(self, measure: str) -> float | None:

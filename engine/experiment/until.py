@@ -61,7 +61,7 @@ class Until:
     @classmethod
     @lru_cache(256)  # a plan reads the same few texts for each of its faults
     def read(cls, text: str) -> "Until":
-        """Raises ValueError where a part of `text` is no condition."""
+        """Parses conditions such as `2s, 10 passes`. Raises ValueError if a part of `text` is no condition."""
         until = cls()
         for part in (" ".join(part.split()) for part in text.split(",")):
             number, _, noun = part.partition(" ")

@@ -112,12 +112,12 @@ class Fault(ABC):
 
     @property
     def allows_restart(self) -> bool:
-        """With the trait LEAVES_DOWN: whether a supervisor may start the node before the rollback."""
+        """Whether a supervisor may restart the node before the rollback. Applies only with LEAVES_DOWN."""
         return False
 
     @property
     def takes_effect_last(self) -> bool:
-        """Whether the fault is in effect only once its injection is complete. One that ends a node does harm before that."""
+        """Whether the fault is active only once its injection is complete, unlike one that ends a node."""
         does_harm_early = self.traits & (FaultTrait.ENDS_NODE | FaultTrait.HANDS_OVER)
         return bool(self.continuous or self.setup) and not does_harm_early
 
@@ -126,25 +126,25 @@ class Fault(ABC):
         return FaultTrait.GRACEFUL in self.traits
 
     def amounts_to(self, nodes: Sequence[Node]) -> str:
-        """The kind of fault that the drivers of these nodes inject in its place; "" for none."""
+        """Names the fault that these nodes' drivers really inject instead, such as `delete-pod`, or ""."""
         return ""
 
     def question(self, duration: float) -> str:
-        """`asks`, narrowed by the parameters and the planned seconds; "" if no question fits."""
+        """Returns the assessment question that this fault answers in `duration` seconds, or ""."""
         return self.asks
 
     def at_once(self, nodes: int) -> int:
-        """How many nodes have the fault at the same time, of `nodes` that it hits."""
+        """Returns how many of the `nodes` that it hits have the fault at the same time."""
         return min(nodes, 1) if self.sequential else nodes
 
     # Which nodes it hits: as planned, and at the moment of injection
 
     def required(self) -> Needs:
-        """`needs`, narrowed by the parameters."""
+        """Returns the capabilities that a driver needs for the fault with these parameters."""
         return self.needs
 
     def with_node_words(self, replaced: Callable[[Sequence[str]], list[str]]) -> Self:
-        """Returns a copy in which each group of words that names nodes is replaced."""
+        """Returns a copy with `replaced` applied to each list of node selectors."""
         nodes = replaced(self.nodes)
         return self if nodes == self.nodes else replace(self, nodes=nodes)
 
@@ -157,11 +157,11 @@ class Fault(ABC):
 
     def certain(self, target: Target) -> set[str]:
         """The names of the nodes that it is certain to hit."""
-        return blast_radius.named(self.nodes, target)
+        return blast_radius.certain_nodes(self.nodes, target)
 
     def candidates(self, target: Target) -> list[Node]:
         """The nodes that the fault may hit, without those that no driver controls."""
-        return blast_radius.eligible(self.nodes, target)
+        return blast_radius.eligible_nodes(self.nodes, target)
 
     def why_not_supported(self, target: Target) -> list[str]:
         """The reasons why drivers of its nodes do not support the fault; none where all do."""
@@ -208,12 +208,12 @@ class Fault(ABC):
         return []
 
     def beneath(self, node: Node, other: "Fault | None") -> "Fault | None":
-        """What must be in place on the node for the whole run. It includes the `other` of an earlier step."""
+        """Returns the setup fault that the node needs for the whole run, merged with an earlier step's `other`."""
         return other
 
     def announced(self, target: Target) -> str:
-        """What the fault will do, before its nodes are resolved: `kill the leader`."""
-        return self.line_on([blast_radius.candidates(self.nodes, target)], self.candidates(target))
+        """Describes the fault before its nodes are resolved, such as `kill the leader`."""
+        return self.line_on([blast_radius.describe_selection(self.nodes, target)], self.candidates(target))
 
     def aim(
         self, target: Target, leader: str | None, dice: random.Random, busy: Collection[str] = ()
@@ -223,7 +223,7 @@ class Fault(ABC):
         Nodes that are `busy` with another fault are not chosen by chance while there are others.
         """
         names = blast_radius.resolve(self.nodes, target, leader, dice, busy)
-        pieces = [NodeFault(target.node(name), self, others(target, [name])) for name in names]
+        pieces = [NodeFault(target.node(name), self, other_nodes(target, [name])) for name in names]
         return Selection(tuple(pieces), tuple(names), tuple(names))
 
     @abstractmethod
@@ -231,27 +231,27 @@ class Fault(ABC):
         """What the fault does to `nodes`, in a few words: `kill n1 (SIGKILL)`."""
 
     def line_on(self, names: Sequence[str], nodes: Sequence[Node]) -> str:
-        """As `line`, in the words that are true of the drivers of `nodes`: see `Driver.stops_instead`."""
+        """Describes the fault as the drivers of `nodes` really inject it, such as by deleting a pod."""
         return self.line(names)
 
     def capture(self, driver: Any, node: Node) -> Captured:
-        """What `heal` will need, as JSON. Raises Refused or Unreachable where the fault must not or cannot be injected."""
+        """Returns what the rollback will need, as JSON. Raises Refused or Unreachable if it can't inject."""
         return dict(driver.capture(node))
 
     def capture_among(self, driver: Any, node: Node, peers: Sequence[Node]) -> Captured:
-        """As `capture`; `peers` as in NodeFault."""
+        """Returns what the rollback will need, for a fault that also involves the node's `peers`."""
         return self.capture(driver, node)
 
     def capture_beside(
         self, driver: Any, node: Node, peers: Sequence[Node], others: Sequence[tuple[str, Captured]]
     ) -> Captured:
-        """As `capture_among`; `others` are (state, captured) of each fault of this kind on this host."""
+        """Returns what the rollback will need. `others` has (state, captured) of this host's faults of this kind."""
         if why := self.why_not_here():
             raise Refused(why)
         return self.capture_among(driver, node, peers)
 
     def line_among(self, node: Node, peers: Sequence[Node]) -> str:
-        """As `line`, for one node and its peers."""
+        """Describes what the fault does to one node and its peers, in a few words."""
         return self.line_on([node.name], [node])
 
     def begin_together(self, captures: Sequence[Captured]) -> None:  # noqa: B027 - most faults have no such part
@@ -291,7 +291,7 @@ class Fault(ABC):
         return ""
 
     def follow_outer(self, captured: Captured, hits: int | None, *, is_over: bool) -> bool:
-        """With `outlasts`: learns what the outer fault has hit so far, and returns whether that may end now."""
+        """Receives the hits of the fault around this one, and returns whether that one may end now."""
         return True
 
     def is_tested(self, lasted: float, planned: float) -> bool:
@@ -316,7 +316,7 @@ class Fault(ABC):
         return
 
     def act(self, driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
-        """The work of the fault's own process (see `engine.host.actor`), as long as `alive()`."""
+        """Does the fault's ongoing work while `alive()`. It runs in the fault's own process, the actor."""
         raise TypeError(f"{type(self).__name__} does not act")
 
     @abstractmethod
@@ -367,7 +367,7 @@ def ends_node(needs: Needs, driver: Driver) -> bool:
     return bool({Crash, Delete, Evict, Kill, Restart, Wrap} & set(way))
 
 
-def others(target: Target, names: Sequence[str]) -> tuple[Node, ...]:
+def other_nodes(target: Target, names: Sequence[str]) -> tuple[Node, ...]:
     return tuple(node for node in target.nodes if node.name not in names)
 
 
@@ -375,6 +375,6 @@ REGISTRY: Registry[Fault] = Registry(__name__, Fault, "fault", family="faults") 
 __all__ = ["REGISTRY", "DataWarning", "Fault", "FaultTrait", "Wording"]
 
 
-def named(name: str) -> type[Fault]:
-    """A stored fault that is no longer installed gets the defaults of the base class."""
+def find_fault_class(name: str) -> type[Fault]:
+    """Returns the fault's class, or the base class if its plug-in is no longer installed."""
     return REGISTRY.get(name) if name in REGISTRY else REGISTRY.base

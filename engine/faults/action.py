@@ -69,21 +69,23 @@ class Action(Fault):
 
     def capture(self, driver: Act, node: Node) -> Captured:
         verifying = [_call(self.verify, self.verify_arguments)] if self.verify else []
-        return driver.capture_act(node, [self._acting(), self._rolling_back(), *verifying])
+        return driver.capture_act(node, [self._action_call(), self._rollback_call(), *verifying])
 
     def inject(self, driver: Act, node: Node, captured: Captured, mark: str, until: float) -> None:
-        driver.call(captured, self._acting(), mark)
+        driver.call(captured, self._action_call(), mark)
 
     def measures_effect(self, driver: Driver, node: Node) -> bool:
         return bool(self.verify)
 
     def effect(self, driver: Act, node: Node, captured: Captured, mark: str) -> Effect:
-        """A result within the tolerance proves nothing: `verify` may be blind to the fault itself."""
-        within, returned = driver.look(captured, _call(self.verify, self.verify_arguments), self._wanted())
+        """Calls `verify`. A result within the tolerance means unknown, since `verify` may miss the fault."""
+        within, returned = driver.look(
+            captured, _call(self.verify, self.verify_arguments), self._parse_tolerance()
+        )
         return Effect(None) if within else Effect(True, f"made {self.verify} return {returned!r}")
 
     def is_tested(self, lasted: float, planned: float) -> bool:
-        """An action may be over at once, as a reboot is."""
+        """Accepts any duration, since an action such as a reboot may be over at once."""
         return lasted > 0
 
     def heal(self, driver: Act, node: Node, captured: Captured, mark: str) -> None:
@@ -91,27 +93,29 @@ class Action(Fault):
         actor.end(mark)
         done = state.root() / "undo" / "rolled-back" / mark
         if self.verify or not done.exists():
-            driver.call(captured, self._rolling_back())
+            driver.call(captured, self._rollback_call())
             with contextlib.suppress(OSError):  # on a full disk it may be called again
                 state.write_quickly(done, self.rollback)
 
     def read_back(self, driver: Act, node: Node, captured: Captured, mark: str) -> ReadBack:
-        if left := actor.left(mark):
+        if left := actor.describe_processes(mark):
             return ReadBack(False, f"{self.action} still runs: {join(left)}")
         if not self.verify:
             raise EngineError(
                 f"{self.rollback} was called, but there is no verify function to confirm that it worked."
             )
-        within, returned = driver.look(captured, _call(self.verify, self.verify_arguments), self._wanted())
+        within, returned = driver.look(
+            captured, _call(self.verify, self.verify_arguments), self._parse_tolerance()
+        )
         return ReadBack(within, f"{self.verify} returned {returned!r}")
 
-    def _acting(self) -> ActionCall:
+    def _action_call(self) -> ActionCall:
         return _call(self.action, self.arguments)
 
-    def _rolling_back(self) -> ActionCall:
+    def _rollback_call(self) -> ActionCall:
         return _call(self.rollback, self.rollback_arguments)
 
-    def _wanted(self) -> Any:
+    def _parse_tolerance(self) -> Any:
         try:
             return json.loads(self.tolerance)
         except (ValueError, RecursionError):

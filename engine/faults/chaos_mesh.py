@@ -65,7 +65,7 @@ class ChaosMesh(ClusterFault):
         return [*super().why_not_supported(target), *filter(None, [self._why_others_are_hit()])]
 
     def _why_others_are_hit(self) -> str:
-        """Not checked with the parameters, since stored undo records with such a spec must still load."""
+        """Returns why the spec would hit other pods, or "". It is no parameter check, so old records load."""
         spec = self.resource["spec"]
         if spec.get("remoteCluster"):
             return "spec.remoteCluster would hit a pod of another cluster. Leave it out."
@@ -88,7 +88,7 @@ class ChaosMesh(ClusterFault):
         driver.apply(captured, mark, until)
 
     def effect(self, driver: ClusterEffects, node: Node, captured: Captured, mark: str) -> Effect:
-        return driver.applied(captured, mark)
+        return driver.measure_injection(captured, mark)
 
     def heal(self, driver: CanApply, node: Node, captured: Captured, mark: str) -> None:
         driver.withdraw(captured, mark)

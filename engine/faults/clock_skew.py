@@ -51,6 +51,7 @@ class ClockSkew(ClockFault):
         return f"set the {clock} of {join(nodes)} {units.show(self.by, 'duration')} {self.direction}{rate}"
 
     def capture(self, driver: Any, node: Node) -> Captured:
+        """Chooses how to shift the node's clock, and records what the rollback needs. May raise Refused."""
         if is_container(driver):
             if self.clock == "monotonic" or self.rate != 1:
                 raise Refused(
@@ -60,7 +61,7 @@ class ClockSkew(ClockFault):
             return self.capture_running(driver, node)
         if self.clock == "wall":
             return self.capture_wall(driver, node, self.rate)
-        time_spaces.refuse(self.offset)
+        time_spaces.refuse_impossible_offset(self.offset)
         captured = dict(driver.capture(node))
         family = driver.family(captured)
         wrapping.refuse_elsewhere(family[0]["pid"])
@@ -69,24 +70,27 @@ class ClockSkew(ClockFault):
         return {**captured, "way": "space", "space": space, "ports": wrapping.ports(node, family)}
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
+        """Shifts the clock by patching the process, by libfaketime, or by a restart in a time namespace."""
         if captured["way"] == "patch":
             self.patch(captured, self.offset, until)
             return
         if captured["way"] != "space":
-            self.put_under(driver, node, captured, mark, faketime.line(self.offset, self.rate))
+            self.start_fake_clock(
+                driver, node, captured, mark, faketime.format_setting(self.offset, self.rate)
+            )
             return
         wrapping.restart(
             driver,
             node,
             captured,
-            lambda pid: time_spaces.carries(pid, mark),
+            lambda pid: time_spaces.is_in_fault_namespace(pid, mark),
             environ={},
-            before=time_spaces.before(mark, self.offset),
+            before=time_spaces.command_prefix(mark, self.offset),
             grace=self.grace,
             within=self.back_within,
         )
-        pids = wrapping.carrying(lambda pid: time_spaces.carries(pid, mark))
-        if not any(time_spaces.moved(pid, captured["space"]) for pid in pids):
+        pids = wrapping.find_affected_pids(lambda pid: time_spaces.is_in_fault_namespace(pid, mark))
+        if not any(time_spaces.has_other_namespace(pid, captured["space"]) for pid in pids):
             raise EngineError(
                 f"The kernel could not give {node.name} its own clock.", "The kernel may be too old."
             )

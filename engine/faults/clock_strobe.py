@@ -41,10 +41,11 @@ class ClockStrobe(ClockFault):
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
         if captured["way"] != "patch":
-            self.put_under(driver, node, captured, mark, faketime.NO_OFFSET)
+            self.start_fake_clock(driver, node, captured, mark, faketime.NO_OFFSET)
         actor.start(mark)
 
     def act(self, driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
+        """Switches the node's clock between shifted and correct at each interval, while `alive()`."""
         mark = os.environ[MARK]
         off = began = False
         while alive():
@@ -52,8 +53,8 @@ class ClockStrobe(ClockFault):
             if captured["way"] == "patch":
                 self.patch(captured, self.offset if off else 0, time.time() + self.every + PATCH_LEASE)
             else:
-                text = faketime.line(self.offset, 1) if off else faketime.NO_OFFSET
-                self.move(driver, node, captured, mark, text)
+                text = faketime.format_setting(self.offset, 1) if off else faketime.NO_OFFSET
+                self.set_fake_clock(driver, node, captured, mark, text)
             if not began:
                 actor.acting()  # only now, so that the first sample sees the first jump
                 began = True
@@ -62,20 +63,20 @@ class ClockStrobe(ClockFault):
                 time.sleep(min(POLL_INTERVAL, max(0.0, end - time.monotonic())))
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        """Between two jumps the clock is right, and the figure of an earlier sample stays."""
-        if not actor.left(mark):
+        """Measures the clock's offset. Between two jumps it is zero, so an earlier sample's figure stays."""
+        if not actor.describe_processes(mark):
             return Effect(False, "set no clock")
         return super().effect(driver, node, captured, mark)
 
     def prolong(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
-        """Nothing to do: its process reads the record."""
+        """Does nothing, since the actor reads the new end from the undo record."""
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
         actor.end(mark)
         super().heal(driver, node, captured, mark)
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
-        if left := actor.left(mark):
+        if left := actor.describe_processes(mark):
             return ReadBack(
                 False, f"the process that shifts the clock of {node.name} is still running: {join(left)}"
             )

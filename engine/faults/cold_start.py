@@ -41,17 +41,21 @@ class ColdStart(ManagedRestart):
 
     def capture(self, driver: Any, node: Node) -> Captured:
         captured = super().capture(driver, node)
-        before = node_supervision.of(driver, node, captured).state()
-        return {**captured, "grace": node_supervision.SHORT_GRACE, "listened": _listens(before.pid)}
+        before = node_supervision.supervision_for(driver, node, captured).state()
+        return {
+            **captured,
+            "grace": node_supervision.SHORT_GRACE,
+            "listened": _has_listening_port(before.pid),
+        }
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
-        node_supervision.of(driver, node, captured).restart_once()
+        node_supervision.supervision_for(driver, node, captured).restart_once()
         captured.pop("own_wait", None)  # a run would take it for a wait of the rollback
         now = time.monotonic()
         captured["start"] = {"began": now, "changed": now, "busy": now, "life": None, "cpu": 0.0}
 
     def follow_outer(self, captured: Captured, hits: int | None, *, is_over: bool) -> bool:
-        """The dependency stays away until the new process has tried to reach it."""
+        """Returns whether the dependency's outage may end: once the new process has tried to reach it."""
         if not (start := captured.get("start")):
             return False
         now = time.monotonic()
@@ -75,11 +79,11 @@ class ColdStart(ManagedRestart):
         return bool(has_tried or lasted > LONGEST_START)
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        """Ends when the node stays up after the outer fault, or when nothing will start it."""
+        """Tracks the node's start. The fault ends once it stays up after the outage, or nothing restarts it."""
         if not (start := captured.get("start")):
-            return ending.restarted(driver, node, captured)
-        state, now = node_supervision.of(driver, node, captured).state(), time.monotonic()
-        _follow(start, state, now)
+            return ending.measure_restart(driver, node, captured)
+        state, now = node_supervision.supervision_for(driver, node, captured).state(), time.monotonic()
+        _track_startup(start, state, now)
         back = start.get("outer_ended", math.inf if start.get("has_outer") else start["began"])
         is_ready = bool(state.life) and ("serves" in start or not captured["listened"] or not state.pid)
         # A process that has just failed to connect may be about to exit.
@@ -91,7 +95,7 @@ class ColdStart(ManagedRestart):
         outcome_if_down = "abandoned" if start["abandoned"] else "waiting"
         outcome = "running" if state.life else outcome_if_down
         captured["observed"] |= {"outcome": outcome, "manager": state.manager, "has_parent": state.has_parent}
-        figure = f"restarted {ending.victim(node, captured)}{'' if state.life else ', and it stayed down'}"
+        figure = f"restarted {ending.describe_victim(node, captured)}{'' if state.life else ', and it stayed down'}"
         return Effect(True, figure, ended=is_up or (start["abandoned"] and now > back + node_supervision.LAG))
 
 
@@ -100,7 +104,7 @@ def _keeps_calling(start: Captured, now: float) -> bool:
     return bool(start.get("first_call", now) < now - OUTAGE < start.get("last_call", -math.inf))
 
 
-def _follow(start: Captured, state: node_supervision.State, now: float) -> None:
+def _track_startup(start: Captured, state: node_supervision.State, now: float) -> None:
     """Notes when the node last began or ended, used the processor, and opened its port."""
     if start["life"] and state.life != start["life"]:
         start.setdefault("exited", now)
@@ -111,7 +115,7 @@ def _follow(start: Captured, state: node_supervision.State, now: float) -> None:
         start.setdefault("exited", start["changed"])
     if (cpu := _processor_time(state.pid)) > start["cpu"] + BUSY:
         start.update(cpu=cpu, busy=now)
-    if "serves" not in start and _listens(state.pid):
+    if "serves" not in start and _has_listening_port(state.pid):
         start["serves"] = now
     if state.patience == math.inf:
         start["expected"] = now
@@ -124,7 +128,7 @@ def _family(pid: int) -> list[int]:
     return []
 
 
-def _listens(pid: int) -> bool:
+def _has_listening_port(pid: int) -> bool:
     return bool(pid and ports.held_by(_family(pid), ports.sockets(pid, ports.TCP)))
 
 

@@ -31,7 +31,7 @@ class Cordon(ClusterFault):
     def aim(
         self, target: Target, leader: str | None, dice: random.Random, busy: Collection[str] = ()
     ) -> Selection:
-        """A drain also takes down the other nodes of the service that run on the same Kubernetes node."""
+        """Selects the nodes. With `drain`, all that share their Kubernetes node count as down too."""
         selection = super().aim(target, leader, dice, busy)
         if not self.drain:
             return selection
@@ -50,7 +50,7 @@ class Cordon(ClusterFault):
         driver.cordon(captured, mark, until)
 
     def effect(self, driver: ClusterEffects, node: Node, captured: Captured, mark: str) -> Effect:
-        return driver.cordoned(captured)
+        return driver.measure_cordon(captured)
 
     def heal(self, driver: CanCordon, node: Node, captured: Captured, mark: str) -> None:
         driver.uncordon(captured, mark)

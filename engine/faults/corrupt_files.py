@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from engine.faults import FaultTrait
-from engine.faults.shared.files import OnFiles, patterns, written
+from engine.faults.shared.files import OnFiles, describe_patterns, size_without_padding
 from engine.formats.text import count, join, share
 from engine.parameters import param
 
@@ -43,13 +43,13 @@ class CorruptFiles(OnFiles):
 
     def line(self, nodes: Sequence[str]) -> str:
         how_much = count(self.bytes, "byte") if self.share is None else share(self.share)
-        return f"corrupt {how_much} of {patterns(self.files)} of {join(nodes)}"
+        return f"corrupt {how_much} of {describe_patterns(self.files)} of {join(nodes)}"
 
     def order(self, paths: list[Path]) -> list[Path]:
         return _dice.sample(paths, len(paths))
 
     def damage(self, path: Path) -> bool:
-        if not (end := written(path)):
+        if not (end := size_without_padding(path)):
             return False
         seen = path.stat()
         wanted = self.bytes if self.share is None else max(1, round(self.share * end))

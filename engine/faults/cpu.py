@@ -86,14 +86,14 @@ class Cpu(Fault):
         # The workers are direct children of the actor, so the kernel ends them with it.
         command = [sys.executable, "-S", "-c", _BURN, str(self.load), str(CYCLE)]
         at_work = [actor.spawn(command) for _ in range(self._workers())]
-        _settle(at_work)
+        _check_workers_started(at_work)
         actor.acting()
         while alive():
             time.sleep(POLL_INTERVAL)
             at_work = [child if child.poll() is None else actor.spawn(command) for child in at_work]
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        processes = actor.running(mark)
+        processes = actor.find_processes(mark)
         pids = {process.pid for process in processes}
         workers = [process for process in processes if process.ppid() in pids]  # not the actor itself
         taken = sum(sum(worker.cpu_times()[:2]) for worker in workers)
@@ -103,7 +103,7 @@ class Cpu(Fault):
         actor.end(mark)
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
-        if left := actor.left(mark):
+        if left := actor.describe_processes(mark):
             return ReadBack(False, f"the CPU load is still running: {join(left)}")
         return ReadBack(True, "nothing loads the processors any more")
 
@@ -112,7 +112,7 @@ def _processors() -> int:
     return psutil.cpu_count() or 1
 
 
-def _settle(at_work: "list[subprocess.Popen[bytes]]") -> None:
+def _check_workers_started(at_work: "list[subprocess.Popen[bytes]]") -> None:
     end = time.monotonic() + START_TIMEOUT
     while time.monotonic() < end:
         if failed := [child for child in at_work if child.poll() is not None]:

@@ -78,7 +78,7 @@ class CrashLoop(Fault):
         driver.start(node, captured)
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
-        if left := actor.left(mark):
+        if left := actor.describe_processes(mark):
             return ReadBack(False, f"the process that kills {node.name} is still running: {join(left)}")
         answer: ReadBack = driver.works(node, captured)
         return answer

@@ -31,11 +31,11 @@ class DeletePod(Fault):
         driver.delete(captured)
 
     def effect(self, driver: Delete, node: Node, captured: Captured, mark: str) -> Effect:
-        """The pod may answer until its grace period is over."""
-        return ending.down(driver, node, {**captured, "may_answer_when_down": True}, "deleted")
+        """Measures whether the pod is deleted. It may still answer until its grace period is over."""
+        return ending.measure_downtime(driver, node, {**captured, "may_answer_when_down": True}, "deleted")
 
     def is_tested(self, lasted: float, planned: float) -> bool:
-        """A quick replacement is a recovery."""
+        """Accepts any duration, since a quick replacement of the pod is a recovery."""
         return lasted > 0
 
     def heal(self, driver: Delete, node: Node, captured: Captured, mark: str) -> None:

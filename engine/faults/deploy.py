@@ -79,7 +79,7 @@ class Deploy(ManagedRestart):
     def aim(
         self, target: Target, leader: str | None, dice: random.Random, busy: Collection[str] = ()
     ) -> Selection:
-        """One rollout may replace any pod of the service."""
+        """Selects the nodes. For pods it starts one rollout, which may replace any pod of the service."""
         selection = super().aim(target, leader, dice, busy)
         if not _are_pods([piece.node for piece in selection.pieces]):
             return selection
@@ -91,13 +91,14 @@ class Deploy(ManagedRestart):
         return super().capture(driver, node)
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str:
+        """Stops the node gracefully while it has work in progress, and records its open requests."""
         began, observed = now_ns(), captured["observed"]
         time.sleep(self.after)  # slowed calls need this time to keep requests open
         if "rollout" in captured:
             observed["signaled"] = now_ns()
             driver.roll_out(captured["rollout"], mark, until)
             return Delayed.by(self.after)
-        supervision = node_supervision.of(driver, node, captured)
+        supervision = node_supervision.supervision_for(driver, node, captured)
         if self.backlog:
             driver.pause(captured)
             time.sleep(self.backlog)  # jobs pile up
@@ -113,7 +114,7 @@ class Deploy(ManagedRestart):
             with closing(requests):
                 self._wait_for_request(requests)
                 since = requests.listened_at  # the last poll before the signal
-                _watch(requests, stop, lambda: driver.signal(captured, "KILL"))
+                _stop_and_track_requests(requests, stop, lambda: driver.signal(captured, "KILL"))
             accepted = [r for r in requests.seen.values() if r.is_accepted and r.last_seen >= since]
             # gunicorn stops accepting, but listens until it exits. Its backlog is then reset, and the judge could
             # take those requests for the ones that came on kept connections at the same time.
@@ -124,7 +125,7 @@ class Deploy(ManagedRestart):
         return Delayed.by(self.after if self.backlog else (observed["signaled"] - began) / NS)
 
     def _wait_for_request(self, requests: open_requests.OpenRequests) -> None:
-        """Prefers a request that has just arrived."""
+        """Waits up to `wait` seconds for a request in progress, preferably one that has just arrived."""
         began = now_ns()
         while (waited := (now_ns() - began) / NS) < self.wait:
             ages = [r.last_seen - r.received for r in requests.poll() if r.is_accepted]
@@ -133,7 +134,7 @@ class Deploy(ManagedRestart):
             time.sleep(POLL_INTERVAL)  # the kernel announces no request of another process
 
     def follow_outer(self, captured: Captured, hits: int | None, *, is_over: bool) -> bool:
-        """A rollout needs the slowed calls until its pods have ended."""
+        """Returns whether the outer fault may end. A rollout needs its slowed calls until the pods have ended."""
         return "rollout" not in captured or "stopped" in captured["observed"]
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
@@ -142,7 +143,7 @@ class Deploy(ManagedRestart):
             if progress.ended:
                 captured["observed"]["stopped"] = now_ns()
             return progress
-        effect = ending.restarted(driver, node, captured)
+        effect = ending.measure_restart(driver, node, captured)
         return replace(effect, ended=bool(effect.holds))
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
@@ -171,7 +172,9 @@ def _requests_of(node: Node, pid: int) -> open_requests.OpenRequests | None:
     return None
 
 
-def _watch(requests: open_requests.OpenRequests, stop: Callable[[], None], kill: Callable[[], None]) -> None:
+def _stop_and_track_requests(
+    requests: open_requests.OpenRequests, stop: Callable[[], None], kill: Callable[[], None]
+) -> None:
     """Follows the requests until `stop` returns.
 
     Some servers go on serving kept connections after they have drained. A balancer would close those, and the run's

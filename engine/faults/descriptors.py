@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 from engine.errors import EngineError, Refused, Unreachable
 from engine.faults import Fault, Part
 from engine.formats.text import join
-from engine.host.processes import describe, grown, short
+from engine.host.processes import current_family, describe, short
 from engine.parameters import param
 from engine.target import Node
 from engine.target.capabilities import Captured, Effect, Family, Host, Needs, ReadBack
@@ -43,7 +43,9 @@ class Descriptors(Fault):
         )
 
     def capture(self, driver: Any, node: Node) -> Captured:
-        """The limits [soft, hard] of each process, and its lower soft limit.
+        """Records each process's limits [soft, hard] and the low soft limit that it will get.
+
+        The hard limit stays: only root could raise it again.
 
         The hard limit stays: only root could raise it again.
         """
@@ -53,7 +55,10 @@ class Descriptors(Fault):
             try:
                 old = list(resource.prlimit(pid, resource.RLIMIT_NOFILE))
                 resource.prlimit(pid, resource.RLIMIT_NOFILE, (old[0], old[1]))  # may it be changed?
-                low[str(pid)], limits[str(pid)] = _lowest(_open(pid), self.spare), old
+                low[str(pid)], limits[str(pid)] = (
+                    _limit_leaving_spare(_open_descriptors(pid), self.spare),
+                    old,
+                )
             except (FileNotFoundError, ProcessLookupError):
                 continue
             except PermissionError:
@@ -66,59 +71,66 @@ class Descriptors(Fault):
         return {"family": family, "limits": limits, "low": low}
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
-        for process in grown(captured["family"]):
-            old, low = _of(captured, "limits", process["pid"]), _of(captured, "low", process["pid"])
+        for process in current_family(captured["family"]):
+            old, low = (
+                _captured_value(captured, "limits", process["pid"]),
+                _captured_value(captured, "low", process["pid"]),
+            )
             if old[0] == resource.RLIM_INFINITY or low < old[0]:
-                _set(process["pid"], [low, old[1]])
+                _set_limits(process["pid"], [low, old[1]])
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        if not (lowered := _lowered(captured)) or not (limit := _limit(lowered[0])):
+        if not (lowered := _pids_with_low_limit(captured)) or not (limit := _read_limits(lowered[0])):
             return Effect(False, "limited no process")
         return Effect(True, f"limited pid {lowered[0]} to {limit[0]} open files")
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
-        """Processes that were started meanwhile have inherited the low limit, and get the old one too."""
+        """Restores the limit of open files, also for new processes that have inherited the low one."""
         for _ in range(MAX_ROUNDS):
-            for pid in _lowered(captured):
-                _set(pid, _of(captured, "limits", pid))
+            for pid in _pids_with_low_limit(captured):
+                _set_limits(pid, _captured_value(captured, "limits", pid))
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
-        if lowered := _lowered(captured):
+        if lowered := _pids_with_low_limit(captured):
             return ReadBack(False, f"{short(lowered[0])} still has the low limit of open files")
-        alive = grown(captured["family"])
+        alive = current_family(captured["family"])
         if not alive:
             return ReadBack(True, "the processes whose limit was lowered have ended")
-        limit = _limit(alive[0]["pid"])
+        limit = _read_limits(alive[0]["pid"])
         return ReadBack(True, f"{short(alive[0]['pid'])} may open {limit[0] if limit else '?'} files again")
 
 
-def _lowered(captured: Captured) -> list[int]:
+def _pids_with_low_limit(captured: Captured) -> list[int]:
     """The running processes that still have the low limit, read from the system."""
     lowered = []
-    for process in grown(captured["family"]):
-        pid, now = process["pid"], _limit(process["pid"])
+    for process in current_family(captured["family"]):
+        pid, now = process["pid"], _read_limits(process["pid"])
         ours = now and now[0] in map(str, captured["low"].values())
-        if now and now != _shown(_of(captured, "limits", pid)) and (ours or str(pid) in captured["limits"]):
+        if (
+            now
+            and now != _format_limits(_captured_value(captured, "limits", pid))
+            and (ours or str(pid) in captured["limits"])
+        ):
             lowered.append(pid)
     return lowered
 
 
-def _of(captured: Captured, what: str, pid: int) -> Any:
-    """What was captured of the process; for a new process, of the main one."""
+def _captured_value(captured: Captured, what: str, pid: int) -> Any:
+    """Returns the value that was captured for the pid. A newer process gets that of the main one."""
     return captured[what].get(str(pid), next(iter(captured[what].values())))
 
 
-def _open(pid: int) -> set[int]:
+def _open_descriptors(pid: int) -> set[int]:
     return {int(number) for number in os.listdir(f"/proc/{pid}/fd")}
 
 
-def _lowest(used: set[int], spare: int) -> int:
+def _limit_leaving_spare(used: set[int], spare: int) -> int:
     """The limit below which exactly `spare` numbers are free: a new file gets the lowest that is free."""
     free = (number for number in itertools.count() if number not in used)
     return next(itertools.islice(free, spare, None))
 
 
-def _set(pid: int, limits: list[int]) -> None:
+def _set_limits(pid: int, limits: list[int]) -> None:
     try:
         resource.prlimit(pid, resource.RLIMIT_NOFILE, (limits[0], limits[1]))
     except ProcessLookupError:
@@ -127,11 +139,11 @@ def _set(pid: int, limits: list[int]) -> None:
         raise EngineError(f"The limit of open files of {describe(pid)} cannot be set: {error}.") from None
 
 
-def _shown(limits: list[int]) -> list[str]:
+def _format_limits(limits: list[int]) -> list[str]:
     return ["unlimited" if value == resource.RLIM_INFINITY else str(value) for value in limits]
 
 
-def _limit(pid: int) -> list[str]:
+def _read_limits(pid: int) -> list[str]:
     """[soft, hard] as the kernel shows them; empty where the process has ended."""
     try:
         text = Path(f"/proc/{pid}/limits").read_text()

@@ -39,7 +39,7 @@ class DetachReplica(Fault):
         return f"detach {join(nodes)} from the primary"
 
     def rehearse(self, target: Target) -> None:
-        """Only a missing right is refused now: which nodes follow may change until the injection."""
+        """Refuses only a login that lacks the right, since the followers may change before the injection."""
         for node in self.candidates(target):
             try:
                 self.capture(driver_for(node, CanFollow)[1], node)

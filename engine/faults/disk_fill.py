@@ -66,24 +66,24 @@ class DiskFill(Fault):
     def capture(self, driver: Any, node: Node) -> Captured:
         if is_container(driver):
             main = driver.family(driver.capture(node))[0]
-            return {"container": main, "size": self._size_within(main["pid"], node.name)}
+            return {"container": main, "size": self._size_in_container(main["pid"], node.name)}
         where = reserves.directory(self.directory)
-        size = self._size(where)
+        size = self._size_on_host(where)
         reserves.refuse_disk(where, size)
         return {"directory": str(where), "size": size}
 
-    def _size(self, where: Path) -> int:
+    def _size_on_host(self, where: Path) -> int:
         if self.size is not None:
             return int(self.size)
         free, left = reserves.disk_free(where), self.leave
-        size = int(free - (reserves.disk_kept(where) if left is None else left))
+        size = int(free - (reserves.disk_reserve(where) if left is None else left))
         if size <= 0:
             raise Refused(
                 f"Only {reserves.about(free)} are free in {where}, so there is nothing left to fill."
             )
         return size
 
-    def _size_within(self, pid: int, name: str) -> int:
+    def _size_in_container(self, pid: int, name: str) -> int:
         directory = mounts.open_directory(pid, self.directory)
         try:
             free, kept = reserves.container_room(pid, directory)
@@ -103,12 +103,12 @@ class DiskFill(Fault):
             actor.start(mark)
             return
         where = Path(captured["directory"])
-        size = self._size(where)  # there may be less free space than before
+        size = self._size_on_host(where)  # there may be less free space than before
         if self.size is not None:
             reserves.refuse_disk(where, size)
-        file = os.open(_file(captured, mark), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+        file = os.open(_fill_file_path(captured, mark), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         try:
-            _take(file, size, lambda: time.time() < until and os.fstat(file).st_nlink > 0)
+            _allocate(file, size, lambda: time.time() < until and os.fstat(file).st_nlink > 0)
         except OSError as error:
             raise EngineError(f"{where} could not be filled: {error.strerror}.") from None
         finally:
@@ -119,17 +119,17 @@ class DiskFill(Fault):
         if processes.status(captured["container"]) == "gone":
             raise EngineError(f"{node.name} ended before the fault was injected.")
         directory = mounts.open_directory(captured["container"]["pid"], self.directory)
-        file = _nameless(directory)
-        _take(file, captured["size"], alive)
+        file = _create_unnamed_file(directory)
+        _allocate(file, captured["size"], alive)
         actor.acting()
         while alive():
             time.sleep(POLL_INTERVAL)
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        if (file := _filler(captured, mark)) is None:
+        if (file := _find_fill_file(captured, mark)) is None:
             return Effect(False, "took no disk space")
         taken, free, size = file.stat().st_blocks * 512, reserves.disk_free(file), captured["size"]
-        full = self.size is None and free <= (self.leave or reserves.disk_kept(file)) + ALMOST_FULL
+        full = self.size is None and free <= (self.leave or reserves.disk_reserve(file)) + ALMOST_FULL
         text = f"took {reserves.part_of(min(taken, size), size)} and left {reserves.about(free)} free"
         return Effect(True, text, full or taken >= size * ENOUGH)
 
@@ -138,23 +138,25 @@ class DiskFill(Fault):
             actor.end(mark)
             return
         with contextlib.suppress(FileNotFoundError):
-            os.truncate(_file(captured, mark), 0)  # frees the space even where a process has the file open
-            _file(captured, mark).unlink()
+            os.truncate(
+                _fill_file_path(captured, mark), 0
+            )  # frees the space even where a process has the file open
+            _fill_file_path(captured, mark).unlink()
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         if "container" in captured:
-            left = actor.left(mark)
+            left = actor.describe_processes(mark)
             return ReadBack(not left, f"{join(left)} still fills the disk" if left else "the file is gone")
-        file = _file(captured, mark)
+        file = _fill_file_path(captured, mark)
         if file.exists():
             return ReadBack(False, f"{file} is still there")
-        if held := _holders(file.name):
+        if held := _pids_holding_file(file.name):
             return ReadBack(False, f"{file} is removed, but {short(held[0])} holds it open")
         free = reserves.about(reserves.disk_free(file.parent)) if file.parent.is_dir() else "all"
         return ReadBack(True, f"the file is gone, {free} are free")
 
 
-def _nameless(directory: int) -> int:
+def _create_unnamed_file(directory: int) -> int:
     """A new file in an open directory, without a name also where the file system knows no such files."""
     place = f"/proc/self/fd/{directory}"
     try:
@@ -171,7 +173,7 @@ def _nameless(directory: int) -> int:
         return file
 
 
-def _take(file: int, size: int, wanted: Callable[[], bool]) -> None:
+def _allocate(file: int, size: int, wanted: Callable[[], bool]) -> None:
     """Allocates `size` bytes in chunks, until the disk is full or the fault is rolled back."""
     at, chunk = 0, CHUNK
     while at < size and chunk >= BLOCK and wanted():
@@ -185,15 +187,17 @@ def _take(file: int, size: int, wanted: Callable[[], bool]) -> None:
             chunk //= 2
 
 
-def _file(captured: Captured, mark: str) -> Path:
+def _fill_file_path(captured: Captured, mark: str) -> Path:
     return Path(captured["directory"], f"chaosboard-{mark}.fill")
 
 
-def _filler(captured: Captured, mark: str) -> Path | None:
+def _find_fill_file(captured: Captured, mark: str) -> Path | None:
     """The file that takes the space, if there is one; in a container, the nameless one that the actor has open."""
     if "container" not in captured:
-        return _file(captured, mark) if _file(captured, mark).exists() else None
-    opened = (file for process in actor.running(mark) for file in Path(f"/proc/{process.pid}/fd").iterdir())
+        return _fill_file_path(captured, mark) if _fill_file_path(captured, mark).exists() else None
+    opened = (
+        file for process in actor.find_processes(mark) for file in Path(f"/proc/{process.pid}/fd").iterdir()
+    )
     return next((file for file in opened if _is_filler(file)), None)
 
 
@@ -205,17 +209,17 @@ def _is_filler(opened: Path) -> bool:
     return False
 
 
-def _holders(name: str) -> list[int]:
+def _pids_holding_file(name: str) -> list[int]:
     """The pids that have a file of that name open, even if it was removed."""
     holders = []
     for pid in psutil.pids():
         with contextlib.suppress(OSError):
-            if any(name in _target(f"/proc/{pid}/fd/{fd}") for fd in os.listdir(f"/proc/{pid}/fd")):
+            if any(name in _read_link(f"/proc/{pid}/fd/{fd}") for fd in os.listdir(f"/proc/{pid}/fd")):
                 holders.append(pid)
     return holders
 
 
-def _target(link: str) -> str:
+def _read_link(link: str) -> str:
     try:
         return os.readlink(link)
     except OSError:

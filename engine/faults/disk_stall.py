@@ -8,7 +8,7 @@ import psutil
 
 from engine.errors import EngineError
 from engine.faults import DataWarning, FaultTrait, Wording
-from engine.faults.own_disks import thaw, turn
+from engine.faults.own_disks import lock_disks, thaw
 from engine.faults.own_disks.disk_fault import DiskFault
 from engine.formats.text import join
 from engine.host import actor
@@ -52,10 +52,10 @@ class DiskStall(DiskFault):
         return Delayed.by(max(time.monotonic() - began - POLL_INTERVAL, 0.0))
 
     def act(self, driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
-        """The process that freezes the disks also thaws them, so the stall ends without the run and the warden."""
+        """Freezes the disks while `alive()` and then thaws them, so the stall ends without the run or warden."""
         disks = self.disks(captured)
         try:
-            with turn(node.key):
+            with lock_disks(node.key):
                 for disk in disks if alive() else ():
                     disk.freeze()
             for disk in disks:
@@ -84,7 +84,7 @@ class DiskStall(DiskFault):
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         if any(disk.is_frozen for disk in self.disks(captured)):
             return ReadBack(False, f"the disk of {self.places(captured)} is still frozen")
-        if left := actor.left(mark):
+        if left := actor.describe_processes(mark):
             return ReadBack(False, f"{join(left)} of the fault has not ended")
         works: ReadBack = driver.works(node, captured)
         return replace(works, text=f"{self.places(captured)} takes writes again; {works.text}")

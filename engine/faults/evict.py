@@ -27,7 +27,7 @@ class Evict(ClusterFault):
         driver.evict(captured)
 
     def effect(self, driver: ClusterEffects, node: Node, captured: Captured, mark: str) -> Effect:
-        return driver.evicted(captured)
+        return driver.measure_eviction(captured)
 
     def heal(self, driver: CanEvict, node: Node, captured: Captured, mark: str) -> None:
         driver.start(node, captured)

@@ -57,7 +57,7 @@ class Exec(Fault):
         driver.execute(captured, mark, self.command, self.undo, self.within)
 
     def measures_effect(self, driver: Driver, node: Node) -> bool:
-        """A command may end well and do nothing: only a probe or a workload can show its effect."""
+        """Returns False: a command may succeed and do nothing, so only probes can show its effect."""
         return False
 
     def heal(self, driver: CanExec, node: Node, captured: Captured, mark: str) -> None:

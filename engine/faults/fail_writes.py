@@ -80,57 +80,60 @@ class FailWrites(Fault):
         actor.start(mark)
 
     def act(self, driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
+        """Traces the node's processes and fails their writes, while `alive()`."""
         mark, watchdog, writing = os.environ[state.MARK], Watchdog(), threading.Lock()
 
-        def note() -> None:
+        def save_counts() -> None:
             with writing:
                 actor_notes.write(
                     mark, {"failed": tracer.failed, "folders": [*tracer.folders], "kept": tracer.kept}
                 )
 
-        def report() -> None:
+        def report_until_end() -> None:
             while alive():
                 watchdog.feed(MAX_HANG)
-                note()
+                save_counts()
                 time.sleep(POLL_INTERVAL)  # between two checks of the lease; the main thread traces
             os._exit(0)
 
-        def announce() -> None:
+        def announce_when_active() -> None:
             while tracer.spares_rewrites():
                 time.sleep(POLL_INTERVAL)
             actor.acting()
 
-        tracer = failed_writes.Tracer(self.directories, _copies(mark), note)
-        (reporting := threading.Thread(target=report, daemon=True)).start()
+        tracer = failed_writes.Tracer(self.directories, _copies_folder(mark), save_counts)
+        (reporting := threading.Thread(target=report_until_end, daemon=True)).start()
         tracer.attach([process["pid"] for process in driver.family(captured)])
-        threading.Thread(target=announce, daemon=True).start()
+        threading.Thread(target=announce_when_active, daemon=True).start()
         tracer.run()
         reporting.join()
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        holds, notes = bool(actor.left(mark)), actor_notes.read(mark)
+        holds, notes = bool(actor.describe_processes(mark)), actor_notes.read(mark)
         if not notes.get("failed"):
             return Effect(holds, NOTHING_TO_HIT) if self.may_miss else Effect.counted(holds, 0, "write")
         return Effect(holds, f"failed {count(notes['failed'], 'write')} in {join(notes['folders'])}")
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
+        """Ends the tracing, and deletes the safety copies of files that are unchanged."""
         actor.end(mark)
         for original, copy in actor_notes.read(mark).get("kept", {}).items():
             with suppress(OSError):  # the copy of a file that is gone stays
                 if filecmp.cmp(original, copy, shallow=False):
                     os.unlink(copy)
         with suppress(OSError):  # it has copies, or never had any
-            _copies(mark).rmdir()
+            _copies_folder(mark).rmdir()
         actor_notes.forget(mark)
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
-        if left := actor.left(mark):
+        if left := actor.describe_processes(mark):
             return ReadBack(False, f"{join(left)} still traces {node.name}")
         changed = (
-            f"; {_copies(mark)} has copies of files that it has emptied or replaced" * _copies(mark).exists()
+            f"; {_copies_folder(mark)} has copies of files that it has emptied or replaced"
+            * _copies_folder(mark).exists()
         )
         return ReadBack(True, f"{node.name} can write again{changed}")
 
 
-def _copies(mark: str) -> Path:
+def _copies_folder(mark: str) -> Path:
     return state.root() / "copies" / mark

@@ -10,7 +10,7 @@ from engine.faults import DataWarning, Fault, FaultTrait, NodeFault, Part, Selec
 from engine.faults.shared import failover_proof
 from engine.formats.json_object import Json
 from engine.formats.text import join, limit
-from engine.host.commands import CommandLine, Running, ending, variables_of
+from engine.host.commands import CommandLine, Running, describe_exit, variables_of
 from engine.parameters import param
 from engine.runtime.clock import now_ns
 from engine.secrets import show_command
@@ -33,7 +33,7 @@ class _Attempt:
         self._timer.start()
 
     def _end_if_running(self) -> None:
-        """What a command has left in the background may still do the failover, and ends with the fault."""
+        """Ends an overdue command. If it has exited, its background work may go on until the fault ends."""
         if self.running.status() is None:
             self.is_overdue = True
             self.running.close()
@@ -89,7 +89,7 @@ class FailoverCommand(CommandLine, Fault):
     def aim(
         self, target: Target, leader: str | None, dice: random.Random, busy: Collection[str] = ()
     ) -> Selection:
-        """The command runs once. Without the node's driver, no rollback starts a former leader that it has stopped."""
+        """Selects one node, without its driver, so that no rollback restarts a stopped former leader."""
         selection = super().aim(target, leader, dice, busy)
         node = replace(selection.pieces[0].node, control="", control_params={})
         return replace(selection, pieces=(NodeFault(node, self, _addresses(target)),), down=(node.name,))
@@ -120,7 +120,7 @@ class FailoverCommand(CommandLine, Fault):
             why = f"{self.program} did not return within {limit(self.within, 'duration')}"
         elif status:
             last = next(filter(None, reversed(attempt.running.lines())), "").strip()[:MAX_QUOTE]
-            why = f"{self.program} ended with {ending(status)}{last and f': `{last}`'}"
+            why = f"{self.program} ended with {describe_exit(status)}{last and f': `{last}`'}"
         elif status is None:
             return Effect(True, f"{self.program} had not returned yet", enough=False)
         else:
@@ -128,7 +128,7 @@ class FailoverCommand(CommandLine, Fault):
         return Effect(True, why, enough=False, ended=True)
 
     def is_tested(self, lasted: float, planned: float) -> bool:
-        """The change of the server is the test, however soon it comes."""
+        """Accepts any duration, since the change of the server is the test."""
         return lasted > 0
 
     def heal(self, driver: Identify, node: Node, captured: Captured, mark: str) -> None:

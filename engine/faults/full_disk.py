@@ -44,7 +44,8 @@ class FullDisk(OnData):
         return ""
 
     def consider(self, directory: Path, size: int) -> None:
-        needed, free = self._needed(directory), _free_memory()
+        """Raises Refused if a copy of the directory would not fit into `largest` or half the free memory."""
+        needed, free = self._memory_needed(directory), _free_memory()
         if needed > self.largest:
             raise Refused(
                 f"The files in {directory} need more space than their reported size.", "Raise `largest`."
@@ -52,7 +53,7 @@ class FullDisk(OnData):
         if needed > free / 2:
             raise Refused(f"{directory} would take more than half of the memory that is free on this host.")
 
-    def _needed(self, directory: Path) -> int:
+    def _memory_needed(self, directory: Path) -> int:
         """The memory that the copy needs, with `spare`, in bytes."""
         return directories.length_of(directory, PAGE) + int(self.spare)
 
@@ -61,23 +62,25 @@ class FullDisk(OnData):
         aside.begin()
         self.stop(driver, node, captured)
         aside.disk.mkdir()
-        memory_disks.mount_memory(aside.disk, mark, self._needed(aside.directory) + PAGE)
+        memory_disks.mount_memory(aside.disk, mark, self._memory_needed(aside.directory) + PAGE)
         backups.fill(aside.directory, aside.disk)
-        memory_disks.resize(aside.disk, memory_disks.used(aside.disk) + int(self.spare))
+        memory_disks.resize(aside.disk, memory_disks.used_bytes(aside.disk) + int(self.spare))
         memory_disks.bind(aside.disk, aside.directory)
         return self.start(driver, node, captured)
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
         directory = self.aside(captured, mark).directory
         free = reserves.disk_free(directory)
-        return Effect(directory in memory_disks.ours(mark), f"left {reserves.about(free)} free", free <= PAGE)
+        return Effect(
+            directory in memory_disks.mount_points_of(mark), f"left {reserves.about(free)} free", free <= PAGE
+        )
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
         aside = self.aside(captured, mark)
-        if aside.left() or memory_disks.ours(mark):
+        if aside.left() or memory_disks.mount_points_of(mark):
             self.halt(driver, node, captured)
             try:
-                if aside.directory in memory_disks.ours(mark):
+                if aside.directory in memory_disks.mount_points_of(mark):
                     aside.take_over()
                 memory_disks.unmount(mark)
             except EngineError:
@@ -95,8 +98,8 @@ class FullDisk(OnData):
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         aside = self.aside(captured, mark)
-        if places := memory_disks.ours(mark):
-            return ReadBack(False, f"{memory_disks.source(mark)} is still mounted on {places[-1]}")
+        if places := memory_disks.mount_points_of(mark):
+            return ReadBack(False, f"{memory_disks.device_name(mark)} is still mounted on {places[-1]}")
         if aside.left():
             return ReadBack(False, f"the backup of {aside.directory} still exists")
         if not aside.directory.is_dir():

@@ -30,8 +30,8 @@ class GrpcAbort(RequestFault):
     asks: ClassVar[str] = "errors"
 
     def line(self, nodes: Sequence[str]) -> str:
-        return f"answer {self.told(nodes, 'calls')} with {self.code}"
+        return f"answer {self.describe_requests(nodes, 'calls')} with {self.code}"
 
     def how(self) -> LinkDisturbance:
         answer = {"code": CODES.index(self.code) + 1, "message": self.message}
-        return {"grpc_abort": {**answer, **self.which()}}
+        return {"grpc_abort": {**answer, **self.request_filter()}}

@@ -30,11 +30,11 @@ class HttpAbort(RequestFault):
     asks: ClassVar[str] = "errors"
 
     def question(self, duration: float) -> str:
-        """The caller may take a status below 429 for an answer."""
+        """Returns no question for a status below 429, which a caller may take for a normal answer."""
         return self.asks if self.status >= 429 else ""
 
     def line(self, nodes: Sequence[str]) -> str:
-        which = self.told(nodes, f"{self.method} requests".strip())
+        which = self.describe_requests(nodes, f"{self.method} requests".strip())
         status = "429 (503 for S3)" if self.status == 429 else self.status
         return f"reset {which}" if self.reset else f"answer {which} with {status}"
 
@@ -42,4 +42,4 @@ class HttpAbort(RequestFault):
         answer = {"status": self.status, "reset": self.reset, "method": self.method}
         if self.retry_after:  # the proxy of another host may be too old to know it
             answer["retry_after"] = math.ceil(self.retry_after)
-        return {"http_abort": {**answer, **self.which()}}
+        return {"http_abort": {**answer, **self.request_filter()}}

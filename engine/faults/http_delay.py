@@ -26,8 +26,8 @@ class HttpDelay(RequestFault):
     asks: ClassVar[str] = "slow"
 
     def line(self, nodes: Sequence[str]) -> str:
-        which = self.told(nodes, f"{self.method} requests".strip())
+        which = self.describe_requests(nodes, f"{self.method} requests".strip())
         return f"delay {which} by {units.show(self.delay, 'duration')}"
 
     def how(self) -> LinkDisturbance:
-        return {"http_delay": {"delay": self.delay * 1e3, "method": self.method, **self.which()}}
+        return {"http_delay": {"delay": self.delay * 1e3, "method": self.method, **self.request_filter()}}

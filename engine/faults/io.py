@@ -63,10 +63,14 @@ class Io(Fault):
         where, mark = Path(captured["directory"]), os.environ[state.MARK]
         over = threading.Event()
         files = [
-            os.open(where / f"{_name(mark)}{i}", os.O_WRONLY | os.O_CREAT, 0o600) for i in range(self.writers)
+            os.open(where / f"{_file_prefix(mark)}{i}", os.O_WRONLY | os.O_CREAT, 0o600)
+            for i in range(self.writers)
         ]
         try:
-            at_work = [threading.Thread(target=self._write, args=(file, over), daemon=True) for file in files]
+            at_work = [
+                threading.Thread(target=self._write_until_stopped, args=(file, over), daemon=True)
+                for file in files
+            ]
             for writer in at_work:
                 writer.start()
             actor.acting()
@@ -74,9 +78,9 @@ class Io(Fault):
                 time.sleep(POLL_INTERVAL)
         finally:
             over.set()
-            _remove(where, mark)
+            _remove_files(where, mark)
 
-    def _write(self, file: int, over: threading.Event) -> None:
+    def _write_until_stopped(self, file: int, over: threading.Event) -> None:
         block = os.urandom(BLOCK)
         pause = BLOCK / self.rate if self.rate else 0.0
         at, due = 0, time.monotonic()
@@ -91,29 +95,29 @@ class Io(Fault):
             over.wait(max(0.0, due - time.monotonic()))
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        processes = actor.running(mark)
+        processes = actor.find_processes(mark)
         written = sum(process.io_counters().write_chars for process in processes) // BLOCK * BLOCK
         return Effect(bool(processes), f"wrote {reserves.about(written)}", written > 0)
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
         actor.end(mark)
-        _remove(Path(captured["directory"]), mark)
+        _remove_files(Path(captured["directory"]), mark)
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         files = map(str, _files(Path(captured["directory"]), mark))
-        if left := [*actor.left(mark), *files]:
+        if left := [*actor.describe_processes(mark), *files]:
             return ReadBack(False, f"the disk load is still running: {join(left)}")
         return ReadBack(True, "nothing writes any more, and its files are removed")
 
 
-def _name(mark: str) -> str:
+def _file_prefix(mark: str) -> str:
     return f"chaosboard-{mark}.io."
 
 
 def _files(where: Path, mark: str) -> list[Path]:
-    return sorted(where.glob(f"{_name(mark)}*"))
+    return sorted(where.glob(f"{_file_prefix(mark)}*"))
 
 
-def _remove(where: Path, mark: str) -> None:
+def _remove_files(where: Path, mark: str) -> None:
     for file in _files(where, mark):
         file.unlink(missing_ok=True)

@@ -42,11 +42,11 @@ class Isolate(Fault):
         driver.isolate(captured, mark)
 
     def measures_effect(self, driver: Driver, node: Node) -> bool:
-        """A pod is isolated by a network policy, and no API tells whether the cluster enforces that."""
+        """Returns True only for containers. No API tells whether a cluster enforces a pod's network policy."""
         return driver.offers(Contained)
 
     def effect(self, driver: CanIsolate, node: Node, captured: Captured, mark: str) -> Effect:
-        """A node without a network gets no packets that could be counted."""
+        """Checks that the container is on no network, since it gets no packets that could be counted."""
         gone = driver.rejoined(captured, mark).gone
         if gone is None:
             return Effect(None)

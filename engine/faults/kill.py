@@ -77,7 +77,7 @@ class Kill(Fault):
         return super().why_not_inject(driver, node) or self._why_not_keep_down(driver, node)
 
     def rehearse(self, target: Target) -> None:
-        """A pod gets its signal from an agent or an ephemeral container, which must be able to enter it."""
+        """Raises Refused if the agent or ephemeral container that signals a pod can't enter it."""
         for node in self.candidates(target):
             own = control(node)
             for _, inside in own.others() if own else ():
@@ -100,7 +100,7 @@ class Kill(Fault):
         return captured
 
     def inject(self, driver: CanKill, node: Node, captured: Captured, mark: str, until: float) -> str | None:
-        """The actor starts first only where a supervisor may be quick: its start delays the signal."""
+        """Sends the signal. The actor that keeps the node down starts first only if a supervisor may be quick."""
         is_urgent, began, note = captured.get("supervised", True), time.monotonic(), None
         if self.keep_down and is_urgent:
             actor.start(mark)
@@ -121,10 +121,10 @@ class Kill(Fault):
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
         verb = "stopped" if driver.stops_instead(self.signal) else "killed"
-        return ending.down(driver, node, captured, verb)
+        return ending.measure_downtime(driver, node, captured, verb)
 
     def is_tested(self, lasted: float, planned: float) -> bool:
-        """A restart by a supervisor is a recovery, unless the node was to be kept down."""
+        """Accepts any duration, since a supervisor's restart is a recovery, unless `keep_down` is set."""
         return lasted > 0 and (not self.keep_down or super().is_tested(lasted, planned))
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
@@ -134,6 +134,6 @@ class Kill(Fault):
         driver.start(node, captured)
 
     def read_back(self, driver: CanKill, node: Node, captured: Captured, mark: str) -> ReadBack:
-        if self.keep_down and (left := actor.left(mark)):
+        if self.keep_down and (left := actor.describe_processes(mark)):
             return ReadBack(False, f"the process that keeps {node.name} down is still running: {join(left)}")
         return driver.works(node, captured)

@@ -41,7 +41,7 @@ class KillProcess(Fault):
 
     def capture(self, driver: Any, node: Node) -> Captured:
         captured = driver.capture(node)
-        is_main, victims = self._meant(driver, captured)
+        is_main, victims = self._find_matches(driver, captured)
         if not victims:
             if is_main:
                 raise Refused(
@@ -54,15 +54,17 @@ class KillProcess(Fault):
             )
         return {**captured, "victims": victims}
 
-    def _meant(self, driver: Any, captured: Captured) -> tuple[bool, list[Any]]:
-        """Whether the main process of the container is meant, and which others are."""
+    def _find_matches(self, driver: Any, captured: Captured) -> tuple[bool, list[Any]]:
+        """Returns whether the container's main process matches, and the other processes that match."""
         if isinstance(driver, Shell):
             pids = driver.matching(captured, self.process) or []
             return 1 in pids, [pid for pid in pids if pid != 1]
         main, *others = driver.family(captured)
-        return self._is_meant(main), [process for process in others if self._is_meant(process)]
+        return self._matches_command_line(main), [
+            process for process in others if self._matches_command_line(process)
+        ]
 
-    def _is_meant(self, process: Identity) -> bool:
+    def _matches_command_line(self, process: Identity) -> bool:
         with contextlib.suppress(psutil.Error):
             return self.process in " ".join(psutil.Process(process["pid"]).cmdline())
         return False
@@ -85,12 +87,12 @@ class KillProcess(Fault):
         )
 
     def is_tested(self, lasted: float, planned: float) -> bool:
-        """A process may take its time to end."""
+        """Accepts any duration, since a process may take its time to end."""
         return lasted > 0
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
-        """Restarts the container once at most: what it runs may take a while to come up."""
-        if not self._runs(driver, captured) and (
+        """Restarts the container if the process is not back, but only once, since its start may be slow."""
+        if not self._is_process_running(driver, captured) and (
             isinstance(driver, Shell) or driver.running(node, captured).untouched
         ):
             driver.stop(captured, self.grace)
@@ -98,14 +100,14 @@ class KillProcess(Fault):
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         state: ReadBack = driver.running(node, captured)
-        if state.gone and not self._runs(driver, captured):
+        if state.gone and not self._is_process_running(driver, captured):
             return ReadBack(False, f"“{self.process}” does not run in {node.name}")
         return ReadBack(state.gone, f"“{self.process}” runs again; {state.text}") if state.gone else state
 
-    def _runs(self, driver: Any, captured: Captured) -> bool:
-        """A new pod has it when it is ready."""
+    def _is_process_running(self, driver: Any, captured: Captured) -> bool:
+        """Returns whether a matching process runs in the container. A replaced pod counts as having one."""
         with contextlib.suppress(EngineError):  # the container has ended
             if isinstance(driver, Shell):
                 return driver.matching(captured, self.process) not in ([], [1])
-            return bool(self._meant(driver, captured)[1])
+            return bool(self._find_matches(driver, captured)[1])
         return False

@@ -39,9 +39,9 @@ class Latency(ShapingFault):
         shape = "" if self.distribution == "uniform" else f" ({self.distribution})"
         jitter = f" ± {units.show(self.jitter, 'duration')}{shape}" if self.jitter else ""
         twice = " each way" if self.direction == "both" else ""
-        return f"delay {self._traffic(nodes)} by {units.show(self.delay, 'duration')}{jitter}{twice}"
+        return f"delay {self._describe_traffic(nodes)} by {units.show(self.delay, 'duration')}{jitter}{twice}"
 
-    def _traffic(self, nodes: Sequence[str]) -> str:
+    def _describe_traffic(self, nodes: Sequence[str]) -> str:
         names = join(nodes)
         if self.to:
             return f"calls {self.whom(nodes)}"
@@ -53,7 +53,7 @@ class Latency(ShapingFault):
         return f"{kind} {self.direction.removesuffix('-node')} {names}"
 
     def how(self) -> LinkDisturbance:
-        how = self._directed({"delay": self.delay, "jitter": self.jitter}, self.direction)
+        how = self._add_direction({"delay": self.delay, "jitter": self.jitter}, self.direction)
         return how if self.distribution == "uniform" else {**how, "distribution": self.distribution}
 
     def packets(self) -> PacketDisturbance:

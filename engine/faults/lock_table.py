@@ -57,11 +57,11 @@ class LockTable(Fault):
         driver.hold_lock(captured, os.environ[MARK], alive, actor.acting)
 
     def effect(self, driver: Lock, node: Node, captured: Captured, mark: str) -> Effect:
-        """Waiting writers may take all connections of a pooler or server. The holder exits when it loses its session."""
+        """Checks that the lock is held. If waiting writers use up all connections, a live holder is proof."""
         try:
             is_held = driver.is_locked(captured, mark)
         except EngineError:
-            if not actor.left(mark):
+            if not actor.describe_processes(mark):
                 raise
             is_held = True
         if not is_held:
@@ -73,6 +73,6 @@ class LockTable(Fault):
         driver.unlock(captured, mark)
 
     def read_back(self, driver: Lock, node: Node, captured: Captured, mark: str) -> ReadBack:
-        if actor.left(mark) or driver.is_locked(captured, mark):
+        if actor.describe_processes(mark) or driver.is_locked(captured, mark):
             return ReadBack(False, f"writes to {self.table or node.name} still wait")
         return ReadBack(True, f"{self.table or node.name} accepts writes again")

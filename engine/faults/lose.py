@@ -52,6 +52,7 @@ class Lose(kill.Kill):
         return replace(self, services=list(names))
 
     def part(self) -> tuple[str, Fault]:
+        """Returns the name and the ordinary fault that each affected service gets."""
         if self.by == "cut":
             return "partition", partition.Partition(nodes=self.nodes, between="all", inside=self.nodes)
         return "kill", kill.Kill(nodes=self.nodes, keep_down=True)

@@ -25,11 +25,11 @@ class LoseResponse(RequestFault):
     asks: ClassVar[str] = "lost-response"
 
     def line(self, nodes: Sequence[str]) -> str:
-        which = self.told(nodes, f"{self.method} requests".strip())
+        which = self.describe_requests(nodes, f"{self.method} requests".strip())
         return f"drop the responses to {which}{', with a reset' if self.reset else ''}"
 
     def why_not_encrypted(self) -> str:
         return super().why_not_encrypted() if self.method or self.path else ""
 
     def how(self) -> LinkDisturbance:
-        return {"lose_response": {"reset": self.reset, "method": self.method, **self.which()}}
+        return {"lose_response": {"reset": self.reset, "method": self.method, **self.request_filter()}}

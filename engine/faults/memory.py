@@ -93,12 +93,12 @@ class Memory(Fault):
             cgroups.join(captured["groups"])
             _Hoard(size, captured["groups"]).keep(alive)
             return
-        with cgroups.around(os.environ[state.MARK], size + size // 256 + OVERHEAD):
+        with cgroups.limit_own_memory(os.environ[state.MARK], size + size // 256 + OVERHEAD):
             _Hoard(size).keep(alive)
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        processes, size = actor.running(mark), captured["size"]
-        held = min(size, sum(map(_hoarded, processes)))
+        processes, size = actor.find_processes(mark), captured["size"]
+        held = min(size, sum(map(_held_bytes, processes)))
         return Effect(bool(processes), f"took {reserves.part_of(held, size)}", held > size / 2)
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
@@ -106,7 +106,7 @@ class Memory(Fault):
         cgroups.remove(mark)
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
-        if left := [*actor.left(mark), *cgroups.left(mark)]:
+        if left := [*actor.describe_processes(mark), *cgroups.remaining_groups(mark)]:
             return ReadBack(False, f"the process that holds the memory is still running: {join(left)}")
         return ReadBack(True, "the memory is released")
 
@@ -118,9 +118,10 @@ class _Hoard:
         self.size = size
         self.groups = groups
         self.chunks = list[mmap.mmap]()
-        self.kept = reserves.memory_kept()
+        self.kept = reserves.memory_reserve()
 
     def keep(self, alive: Callable[[], bool]) -> None:
+        """Takes the memory and keeps it resident while `alive()`."""
         began, touched, acting = time.monotonic(), time.monotonic(), False
         while alive():
             whole = not self._adapt()
@@ -153,7 +154,7 @@ class _Hoard:
         return True
 
 
-def _hoarded(process: psutil.Process) -> int:
+def _held_bytes(process: psutil.Process) -> int:
     """The resident bytes of the chunks, which Linux counts as shared memory."""
     if sys.platform != "linux":
         return int(process.memory_info().rss)

@@ -11,7 +11,7 @@ from typing import Any, ClassVar, Self
 from engine import kinds, managers
 from engine.drivers import RemoteDriver, driver_for, why_not_supported
 from engine.errors import Refused
-from engine.faults import FaultTrait, NodeFault, Selection, Wording, others
+from engine.faults import FaultTrait, NodeFault, Selection, Wording, other_nodes
 from engine.faults.links.link_faults import PacketFault
 from engine.faults.shared import leaks, remote_nodes
 from engine.formats.text import join
@@ -91,7 +91,7 @@ class Partition(PacketFault):
     silences: ClassVar[bool] = True
 
     def __new__(cls, *args: Any, **params: Any) -> "Partition":
-        """What names links or a topology is a _TopologyPartition, as `Path()` is a PosixPath."""
+        """Creates a _TopologyPartition if links or a topology are given, as `Path()` creates a PosixPath."""
         by_links = params.get("topology") or params.get("links")
         return super().__new__(_TopologyPartition if cls is Partition and by_links else cls)
 
@@ -116,8 +116,8 @@ class Partition(PacketFault):
     def _ports(self) -> list[str]:
         return " ".join(self.ports).replace(",", " ").split()
 
-    def narrowed(self) -> str:
-        """The ports and the answer, as they end a line: ` at port 2380, answered by a reset`; "" by default."""
+    def describe_ports_and_answer(self) -> str:
+        """Describes the ports and the answer, as in ` at port 2380, answered by a reset`, or returns ""."""
         ports = self._ports()
         where = f" at {'port' if len(ports) == 1 else 'ports'} {join(ports)}" if ports else ""
         return where + ANSWERS[self.answer]
@@ -127,19 +127,19 @@ class Partition(PacketFault):
 
     def line(self, nodes: Sequence[str]) -> str:
         if to := self.destination:
-            return _CALL_LINES[self.direction].format(join(nodes), to.name) + self.narrowed()
+            return _CALL_LINES[self.direction].format(join(nodes), to.name) + self.describe_ports_and_answer()
         inside = [str(read_place(word) or word) for word in self.inside]
         whom = f"all but {join(inside)}" if inside else _WHOM[self.between]
-        return _LINES[self.direction].format(join(nodes), whom) + self.narrowed()
+        return _LINES[self.direction].format(join(nodes), whom) + self.describe_ports_and_answer()
 
     def line_among(self, node: Node, peers: Sequence[Node]) -> str:
         if self.between != "peers":
             return self.line([node.name])
         whom = join([peer.name for peer in peers])
-        return _LINES[self.direction].format(node.name, whom) + self.narrowed()
+        return _LINES[self.direction].format(node.name, whom) + self.describe_ports_and_answer()
 
     def how(self) -> LinkDisturbance:
-        how = self._directed({"cut": True}, self.direction)
+        how = self._add_direction({"cut": True}, self.direction)
         return {**how, "answer": self.answer} if self.to and self.filters else how
 
     def packets(self) -> PacketDisturbance:
@@ -154,7 +154,7 @@ class Partition(PacketFault):
         return Calls if self.to else self._required_between(self.between)
 
     def _required_between(self, between: str) -> Needs:
-        """What it takes to cut a node off from clients, from its peers or from all."""
+        """Returns the capability that cutting a node off from clients, peers or all needs."""
         if self.filters:
             return Filter
         return self.needs if between == CLIENTS else Packets
@@ -176,6 +176,7 @@ class Partition(PacketFault):
         return {"electors": managers.electors(node)} if self.coordinator == "cut" else {}
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str | None:
+        """Blocks the traffic, and returns a note on the coordinators that the node is cut off from."""
         began = time.monotonic()
         note = super().inject(driver, node, captured, mark, until)
         packets = captured.get("packets", {})
@@ -191,7 +192,7 @@ class Partition(PacketFault):
         return note
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        """A partition must hold until its end, unless it has ended with the node whose clients or calls it blocked."""
+        """Measures the partition. An early end is a leak, unless the node that it isolates has ended too."""
         measured = super().effect(driver, node, captured, mark)
         if measured.holds is not False or self.to:
             return measured
@@ -202,24 +203,24 @@ class Partition(PacketFault):
         return measured if measured.leaked else Effect(False, interrupted=True, leaked=True)
 
     def why_bypassed(self, node: Node, captured: Captured, injected_at: float) -> str:
-        """Keeps the first finding, since its evidence ends with the connection."""
+        """Returns what got past the partition, or "". Keeps the first leak, as its evidence soon vanishes."""
         if "bypassed" not in captured:
             try:
-                if leak := self._leak(node, captured, injected_at):
+                if leak := self._find_leak(node, captured, injected_at):
                     captured["bypassed"] = leak
             except Refused as refused:
                 return refused.message.rstrip(".")
         return str(captured.get("bypassed", ""))
 
-    def _leak(self, node: Node, captured: Captured, injected_at: float) -> str:
+    def _find_leak(self, node: Node, captured: Captured, injected_at: float) -> str:
         if "calls" in captured and self.direction != "from-node":
-            return leaks.of_calls(node, captured["calls"], injected_at)
+            return leaks.find_call_leak(node, captured["calls"], injected_at)
         if self.between == CLIENTS or self.ports:
             return ""
-        peers, reached = leaks.of_nodes(node, captured.get("packets", {}), self.direction, injected_at)
+        peers, reached = leaks.find_peer_leaks(node, captured.get("packets", {}), self.direction, injected_at)
         callers = [join(peers)] if peers else []
         if self.coordinator == "cut" and self.between == "peers" and self.direction != "from-node":
-            callers += filter(None, [leaks.electors(node, captured, injected_at)])
+            callers += filter(None, [leaks.find_elector_leak(node, captured, injected_at)])
         if callers:
             return f"{', and '.join(callers)} still reached {node.name}"
         return f"{node.name} still reached {join(reached)}" if reached else ""
@@ -230,13 +231,13 @@ class Partition(PacketFault):
         )
 
     def _coordinator_clause(self, target: Target) -> str:
-        """A plan asks no node, so it can't know whether the service has a coordinator."""
+        """Returns `, also from any NAME` if a coordinator would be cut off. A plan can't know if one exists."""
         name = managers.coordinator_of(target)
         return f", also from any {name}" if name and self._cuts_coordinator(target) else ""
 
     def _cuts_coordinator(self, target: Target) -> bool:
         if self.coordinator == "auto":
-            return kinds.of(target.kind).coordinated and not (self.links or self.ports)
+            return kinds.facts_of(target.kind).coordinated and not (self.links or self.ports)
         return self.coordinator == "cut"
 
     def rehearse(self, target: Target) -> None:
@@ -244,7 +245,7 @@ class Partition(PacketFault):
             super().rehearse(target)
             return
         for node in self.candidates(target):
-            self.rehearse_at(node, others(target, [node.name]))
+            self.rehearse_at(node, other_nodes(target, [node.name]))
 
     def rehearse_at(self, node: Node, peers: Sequence[Node]) -> None:
         name, driver = driver_for(node, self.required())
@@ -260,7 +261,7 @@ class Partition(PacketFault):
     ) -> Selection:
         selection = super().aim(target, leader, dice, busy)
         if self.between != "clients" and self._cuts_coordinator(target):
-            selection = replace(selection, pieces=_with_coordinator(selection.pieces, selection.nodes))
+            selection = replace(selection, pieces=_also_cut_coordinator(selection.pieces, selection.nodes))
         return replace(selection, links=self._links_of(selection.nodes, target))
 
     def _links_of(self, nodes: Sequence[str], target: Target) -> tuple[Pair, ...]:
@@ -270,7 +271,7 @@ class Partition(PacketFault):
             cuts = topology.cuts(target, None, random.Random(0)) if topology else frozenset()
         except Refused:
             return ()
-        inside = blast_radius.named(self.inside, target)
+        inside = blast_radius.certain_nodes(self.inside, target)
         return tuple(sorted(pair for pair in cuts if (inside - set(nodes)).isdisjoint(pair)))
 
 
@@ -290,34 +291,38 @@ class _TopologyPartition(Partition):
         return Topology.read(self.topology, self.links)
 
     def line(self, nodes: Sequence[str]) -> str:
-        return self._topology.line() + self.narrowed()
+        return self._topology.line() + self.describe_ports_and_answer()
 
     def with_node_words(self, replaced: Callable[[Sequence[str]], list[str]]) -> Self:
-        topology = self._topology.with_words(replaced)
+        topology = self._topology.map_node_selectors(replaced)
         return replace(self, topology=topology.text(), links=list(topology.links))
 
     def needs_leader(self) -> bool:
         return self._topology.needs_leader
 
     def announced(self, target: Target) -> str:
-        """With its sides, unless chance or the leader decides them."""
+        """Describes the partition, with its sides unless chance or the leader decides them."""
         line = self.line([])
         with suppress(Refused):
             cuts = self._topology.example(target)
-            if not (self.needs_leader() or self._topology.drawn(target) or self._topology.kind == BY_HAND):
-                line = self._sides(cuts, target, random.Random(0))
-            if _without_majority(cuts, target, None):
+            if not (
+                self.needs_leader() or self._topology.is_random(target) or self._topology.kind == BY_HAND
+            ):
+                line = self._describe_sides(cuts, target, random.Random(0))
+            if _nodes_without_majority(cuts, target, None):
                 line += self._coordinator_clause(target)
         return line
 
-    def _sides(self, cuts: Cuts, target: Target, dice: random.Random) -> str:
-        return sides.line(self._topology, cuts, target, dice) + self.narrowed()
+    def _describe_sides(self, cuts: Cuts, target: Target, dice: random.Random) -> str:
+        return sides.describe_partition(self._topology, cuts, target, dice) + self.describe_ports_and_answer()
 
     def max_nodes(self, target: Target) -> int:
-        return len(_down(self._topology.example(target), target))
+        return len(_nodes_counted_down(self._topology.example(target), target))
 
     def certain(self, target: Target) -> set[str]:
-        return set() if self._topology.drawn(target) else _ends(self._topology.example(target))
+        return (
+            set() if self._topology.is_random(target) else _nodes_on_cut_links(self._topology.example(target))
+        )
 
     def candidates(self, target: Target) -> list[Node]:
         able = [node for node in target.nodes if not why_not_supported(node, self.required())]
@@ -326,20 +331,20 @@ class _TopologyPartition(Partition):
 
     def why_not_supported(self, target: Target) -> list[str]:
         cuts = self._topology.example(target)
-        if self._topology.drawn(target) and not {CLIENTS} & {end for pair in cuts for end in pair}:
+        if self._topology.is_random(target) and not {CLIENTS} & {end for pair in cuts for end in pair}:
             cuts = frozenset((a.name, b.name) for a in target.nodes for b in target.nodes if a != b)
         reasons = set()
         for pair in cuts:
             try:
-                self._place_of(pair, target)
+                self._choose_blocking_end(pair, target)
             except Refused as error:
                 reasons.add(str(error))
         return sorted(reasons)
 
     def rehearse(self, target: Target) -> None:
         cuts = self._topology.example(target)
-        isolated = _without_majority(cuts, target, None) if self._cuts_coordinator(target) else []
-        for node, fault, peers in self._pieces(cuts, target):
+        isolated = _nodes_without_majority(cuts, target, None) if self._cuts_coordinator(target) else []
+        for node, fault, peers in self._split_by_node(cuts, target):
             is_cut = node.name in isolated and fault.between != CLIENTS
             (replace(fault, coordinator="cut") if is_cut else fault).rehearse_at(node, peers)
 
@@ -348,25 +353,25 @@ class _TopologyPartition(Partition):
     ) -> Selection:
         before = copy.copy(dice)
         cuts = self._topology.cuts(target, leader, dice)
-        nodes = tuple(node.name for node in target.nodes if node.name in _ends(cuts))
-        pieces = tuple(NodeFault(*piece) for piece in self._pieces(cuts, target))
+        nodes = tuple(node.name for node in target.nodes if node.name in _nodes_on_cut_links(cuts))
+        pieces = tuple(NodeFault(*piece) for piece in self._split_by_node(cuts, target))
         if self._cuts_coordinator(target):
-            pieces = _with_coordinator(pieces, _without_majority(cuts, target, leader))
+            pieces = _also_cut_coordinator(pieces, _nodes_without_majority(cuts, target, leader))
         return Selection(
             pieces,
             nodes,
-            _down(cuts, target),
+            _nodes_counted_down(cuts, target),
             tuple(sorted(cuts)),
-            self._sides(cuts, target, before),
+            self._describe_sides(cuts, target, before),
         )
 
-    def _pieces(self, cuts: Cuts, target: Target) -> list[tuple[Node, Partition, tuple[Node, ...]]]:
+    def _split_by_node(self, cuts: Cuts, target: Target) -> list[tuple[Node, Partition, tuple[Node, ...]]]:
         """(node, its fault, its peers) for each node that drops packets, in the order of the nodes."""
         ends: dict[tuple[str, str, str], list[str]] = {}  # the other ends by node, between and direction
         links = Counter(sender for sender, _ in cuts)
         saves_actors = _is_at_one_address(target)  # an isolated node then blocks both directions itself
         for pair in sorted(cuts):
-            name, between, direction, other = self._place_of(pair, target)
+            name, between, direction, other = self._choose_blocking_end(pair, target)
             if saves_actors and between == "peers" and (name, other) in cuts and links[other] > links[name]:
                 name, direction, other = other, "from-node", name
             ends.setdefault((name, between, direction), []).append(other)
@@ -383,11 +388,11 @@ class _TopologyPartition(Partition):
             fault = Partition(
                 nodes=[name], between=between, direction=direction, ports=self.ports, answer=self.answer
             )
-            whom = tuple(map(target.node, peers)) if between == "peers" else others(target, [name])
+            whom = tuple(map(target.node, peers)) if between == "peers" else other_nodes(target, [name])
             pieces.append((target.node(name), fault, whom))
         return pieces
 
-    def _place_of(self, pair: Pair, target: Target) -> tuple[str, str, str, str]:
+    def _choose_blocking_end(self, pair: Pair, target: Target) -> tuple[str, str, str, str]:
         """Where a pair is cut: (node, between, direction, the other end).
 
         Packets are dropped where they arrive, or where they leave if nothing can drop them there. Raises
@@ -412,8 +417,8 @@ def _is_at_one_address(target: Target) -> bool:
     return len(hosts) == 1 and all(node.control in ("process", "systemd") for node in target.nodes)
 
 
-def _with_coordinator(pieces: Sequence[NodeFault], names: Collection[str]) -> tuple[NodeFault, ...]:
-    """The pieces, of which those between these nodes and their peers also cut the link to the coordinator."""
+def _also_cut_coordinator(pieces: Sequence[NodeFault], names: Collection[str]) -> tuple[NodeFault, ...]:
+    """Returns the per-node faults, where those of the named nodes also block their coordinator."""
     return tuple(
         replace(p, fault=replace(p.fault, coordinator="cut"))
         if p.node.name in names and isinstance(p.fault, Partition) and p.fault.between != "clients"
@@ -422,8 +427,8 @@ def _with_coordinator(pieces: Sequence[NodeFault], names: Collection[str]) -> tu
     )
 
 
-def _without_majority(cuts: Cuts, target: Target, leader: str | None) -> list[str]:
-    """The nodes that reach no majority, where the coordinator is. Of two halves, that of the leader."""
+def _nodes_without_majority(cuts: Cuts, target: Target, leader: str | None) -> list[str]:
+    """Returns the nodes that reach no majority. Of two equal halves, the leader's half counts."""
     names = [node.name for node in target.nodes]
     reached = {a: [b for b in names if not {(a, b), (b, a)} <= cuts] for a in names}
 
@@ -434,19 +439,23 @@ def _without_majority(cuts: Cuts, target: Target, leader: str | None) -> list[st
     return [name for name in names if lacks_majority(reached[name])]
 
 
-def _ends(cuts: Cuts) -> set[str]:
+def _nodes_on_cut_links(cuts: Cuts) -> set[str]:
     return {end for pair in cuts for end in pair} - {CLIENTS}
 
 
-def _down(cuts: Cuts, target: Target) -> tuple[str, ...]:
-    """The nodes that count as hurt: those outside the largest group that clients and one another reach whole."""
+def _nodes_counted_down(cuts: Cuts, target: Target) -> tuple[str, ...]:
+    """Returns the nodes outside the largest group that is still fully connected, also to clients."""
     names = [node.name for node in target.nodes]
     used = [name for name in names if (CLIENTS, name) not in cuts and (name, CLIENTS) not in cuts]
-    whole = _largest_group(cuts, used) if len(used) <= MAX_EXACT else _large_group(cuts, used)
+    whole = (
+        _largest_connected_group(cuts, used)
+        if len(used) <= MAX_EXACT
+        else _greedy_connected_group(cuts, used)
+    )
     return tuple(name for name in names if name not in whole)
 
 
-def _largest_group(cuts: Cuts, names: list[str]) -> set[str]:
+def _largest_connected_group(cuts: Cuts, names: list[str]) -> set[str]:
     for size in range(len(names), 1, -1):
         for group in combinations(names, size):
             if not any((a, b) in cuts or (b, a) in cuts for a, b in combinations(group, 2)):
@@ -454,8 +463,8 @@ def _largest_group(cuts: Cuts, names: list[str]) -> set[str]:
     return set(names[:1])
 
 
-def _large_group(cuts: Cuts, names: list[str]) -> set[str]:
-    """A group that no node can be added to; of many nodes, a larger one may exist."""
+def _greedy_connected_group(cuts: Cuts, names: list[str]) -> set[str]:
+    """Returns a fully connected group that no node can be added to. A larger one may exist."""
     group: set[str] = set()
     for name in names:
         if not any((name, other) in cuts or (other, name) in cuts for other in group):

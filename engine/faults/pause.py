@@ -61,7 +61,7 @@ class Pause(Fault):
             return Effect(None)
         if now.replaced and isinstance(driver, Freeze):
             return Effect(False, f"paused {node.name} until {now.text}", ended=True, countered=True)
-        text = f"{'did not pause' if gone else 'paused'} {ending.victim(node, captured)}"
+        text = f"{'did not pause' if gone else 'paused'} {ending.describe_victim(node, captured)}"
         return Effect(not gone, text, absent=not gone and ending.must_fall_silent(captured))
 
     def heal(self, driver: CanPause, node: Node, captured: Captured, mark: str) -> None:

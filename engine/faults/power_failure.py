@@ -6,7 +6,7 @@ from typing import Any, ClassVar
 from engine.errors import EngineError
 from engine.faults import DataWarning, FaultTrait, Wording
 from engine.faults.kill import Kill
-from engine.faults.own_disks import strangers, turn
+from engine.faults.own_disks import lock_disks, strangers
 from engine.faults.own_disks.disk_fault import DiskFault
 from engine.faults.shared import ending
 from engine.formats.text import join
@@ -59,9 +59,9 @@ class PowerFailure(DiskFault):
                 processes.send(process, signal.SIGSTOP)
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
-        """The file systems stop while the node is frozen, so that no quick successor can sync its files."""
-        with turn(node.key):
-            family = processes.grown(captured["processes"])
+        """Freezes the node, stops its file systems, and kills it, so that no successor can sync its files."""
+        with lock_disks(node.key):
+            family = processes.current_family(captured["processes"])
             strangers.refuse_newcomers(node, self.disks(captured), [process["pid"] for process in family])
             self.begin_together([{"processes": family}])  # with the children that have started meanwhile
             for disk in self.disks(captured):
@@ -73,7 +73,7 @@ class PowerFailure(DiskFault):
             actor.start(mark)
 
     def _kill(self, driver: Any, captured: Captured) -> None:
-        family = processes.grown(captured["processes"])
+        family = processes.current_family(captured["processes"])
         driver.signal(captured, "KILL")
         for process in family:
             processes.send(process, signal.SIGKILL)
@@ -82,7 +82,7 @@ class PowerFailure(DiskFault):
         _KILL.act(driver, node, captured, alive)
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        down = ending.down(driver, node, captured, "killed")
+        down = ending.measure_downtime(driver, node, captured, "killed")
         if not down.holds:
             return down
         disks = self.disks(captured)
@@ -96,9 +96,12 @@ class PowerFailure(DiskFault):
         return lasted > 0
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
-        with turn(node.key):
+        """Mounts the disks again and starts the node. If it does not start, tries its files from before the run."""
+        with lock_disks(node.key):
             disks = [disk for disk in self.disks(captured) if disk.left() and not disk.is_moved_back]
-            survivors = processes.grown(captured["processes"])  # the run may have died before it killed them
+            survivors = processes.current_family(
+                captured["processes"]
+            )  # the run may have died before it killed them
             if survivors and any(disk.has_data and not disk.is_on for disk in disks):
                 self._kill(driver, captured)
             for process in survivors:
@@ -130,7 +133,7 @@ class PowerFailure(DiskFault):
     def _return_to_older_files(
         self, driver: Any, node: Node, captured: Captured, mark: str, disks: Sequence[DataDisk]
     ) -> None:
-        """If the node does not start on these either, its files are not the cause, and it keeps the newer ones."""
+        """Starts the node on its files from before the run. If that fails too, it gets the newer ones back."""
         self.end_node(driver, node, captured)
         for disk in disks:
             disk.give_up(mark)

@@ -5,7 +5,13 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from engine.drivers import driver_for, why_not_supported
-from engine.drivers.shared.stores import exposed_sessions, scope_of, starting_point, still_open, write_marker
+from engine.drivers.shared.stores import (
+    count_still_open,
+    exposed_sessions,
+    scope_of,
+    starting_point,
+    write_marker,
+)
 from engine.faults import DataWarning, Fault, Part, Wording
 from engine.formats import units
 from engine.formats.json_object import Json
@@ -66,7 +72,7 @@ class ReadOnly(Fault):
     setup: ClassVar[float] = 30.0
 
     def question(self, duration: float) -> str:
-        """The caller needs half of the time to replace its connections."""
+        """Returns no question unless the caller has half of the duration to replace its connections."""
         return self.asks if self.lasts <= duration / 2 else ""
 
     def line(self, nodes: Sequence[str]) -> str:
@@ -91,6 +97,7 @@ class ReadOnly(Fault):
         actor.start(mark)
 
     def act(self, driver: Sessions, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
+        """Makes new sessions read-only for `lasts` seconds, ends the old ones, and notes which were affected."""
         mark, seen, markers = os.environ[MARK], set[str](), set[str]()
         notes: Json = {"seen": 0, "start": starting_point(driver, captured)}
         captured |= notes["start"]
@@ -111,7 +118,7 @@ class ReadOnly(Fault):
         actor_notes.write(mark, {**notes, "sessions": exposed_sessions(driver, captured)})
 
     def effect(self, driver: Sessions, node: Node, captured: Captured, mark: str) -> Effect:
-        """The sessions that a pooler keeps open are no sign against the application."""
+        """Counts the sessions that became read-only. Those that a pooler keeps open don't count as a leftover."""
         notes = actor_notes.read(mark)
         if "sessions" in notes and not captured.get("is_pooled"):
             captured["observed"] = {
@@ -125,7 +132,7 @@ class ReadOnly(Fault):
         return Effect(True, f"made {count(seen, 'session')} read-only")
 
     def heal(self, driver: Sessions, node: Node, captured: Captured, mark: str) -> None:
-        """Without the actor's list, any exposed session may be read-only. The notes stay until all of them are gone."""
+        """Restores the setting and ends the read-only sessions: all exposed ones if the actor left no list."""
         actor.end(mark)
         notes = actor_notes.read(mark)
         captured |= notes.get("start", {})
@@ -138,15 +145,15 @@ class ReadOnly(Fault):
         sessions = notes["sessions"] if "sessions" in notes else exposed_sessions(driver, captured)
         actor_notes.write(mark, {**notes, "sessions": sessions})
         driver.end_sessions(captured, sessions)
-        if not still_open(driver, captured, sessions, END_TIMEOUT):
+        if not count_still_open(driver, captured, sessions, END_TIMEOUT):
             actor_notes.forget(mark)
 
     def read_back(self, driver: Sessions, node: Node, captured: Captured, mark: str) -> ReadBack:
-        if actor.left(mark) or driver.is_read_only(captured):
+        if actor.describe_processes(mark) or driver.is_read_only(captured):
             return ReadBack(False, f"new sessions in {node.name} are still read-only")
         if notes := actor_notes.read(mark):
             captured |= notes.get("start", {})
             sessions = notes["sessions"] if "sessions" in notes else exposed_sessions(driver, captured)
-            if left := still_open(driver, captured, sessions):
+            if left := count_still_open(driver, captured, sessions):
                 return ReadBack(False, f"{node.name} still has {count(left, 'read-only session')}")
         return ReadBack(True, f"{node.name} has no read-only session left")

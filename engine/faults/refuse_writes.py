@@ -33,7 +33,7 @@ class RefuseWrites(LinkFault):
     may_miss: bool = param(False, help="Count the fault as tested even if it finds nothing to hit.")
 
     def question(self, duration: float) -> str:
-        """The caller needs half of the time to replace its connections."""
+        """Returns no question unless the caller has half of the duration to replace its connections."""
         return self.asks if self.lasts <= duration / 2 else ""
 
     def line(self, nodes: Sequence[str]) -> str:

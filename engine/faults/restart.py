@@ -38,7 +38,7 @@ class Restart(Fault):
         return driver.shows_effect
 
     def effect(self, driver: CanRestart, node: Node, captured: Captured, mark: str) -> Effect:
-        return ending.restarted(driver, node, captured)
+        return ending.measure_restart(driver, node, captured)
 
     def heal(self, driver: CanRestart, node: Node, captured: Captured, mark: str) -> None:
         driver.start(node, captured)

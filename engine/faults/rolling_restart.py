@@ -49,6 +49,7 @@ class RollingRestart(Fault):
         return f"restart {join(nodes)} one after another"
 
     def inject(self, driver: CanRestart, node: Node, captured: Captured, mark: str, until: float) -> None:
+        """Restarts one node, and waits until it works and the pause is over. Raises NodeNotStarted."""
         over = monotonic(until)
         driver.stop(captured, self.grace)
         driver.start(node, captured)
@@ -68,7 +69,7 @@ class RollingRestart(Fault):
         return driver.shows_effect
 
     def effect(self, driver: CanRestart, node: Node, captured: Captured, mark: str) -> Effect:
-        return ending.restarted(driver, node, captured)
+        return ending.measure_restart(driver, node, captured)
 
     def heal(self, driver: CanRestart, node: Node, captured: Captured, mark: str) -> None:
         driver.start(node, captured)
@@ -78,6 +79,6 @@ class RollingRestart(Fault):
 
 
 def _is_starting(driver: CanRestart, node: Node, captured: Captured) -> bool:
-    """A slow process counts as started after a few seconds, although its port or its title does not show it yet."""
+    """Returns whether a restarted process can't be found by its port or title yet, though it counts as up."""
     life = driver.life(node, "") if isinstance(driver, Driver) and "place" in captured else None
     return life is not None and not life.id

@@ -27,7 +27,7 @@ class Scale(ClusterFault):
     needs: ClassVar[type] = CanScale
 
     def max_nodes(self, target: Target) -> int:
-        """Whichever node is chosen, its workload loses all pods beyond `replicas`."""
+        """Returns the most pods that a workload loses, since all beyond `replicas` end whichever is chosen."""
         workloads = Counter(
             tuple(
                 str(node.control_params.get(key) or "")
@@ -52,7 +52,7 @@ class Scale(ClusterFault):
         driver.scale(captured, mark, self.replicas, until)
 
     def effect(self, driver: ClusterEffects, node: Node, captured: Captured, mark: str) -> Effect:
-        return driver.scaled(captured, self.replicas)
+        return driver.measure_scaling(captured, self.replicas)
 
     def heal(self, driver: CanScale, node: Node, captured: Captured, mark: str) -> None:
         driver.unscale({**captured, "scaled_to": self.replicas}, mark)

@@ -51,15 +51,17 @@ class SlowDisk(Fault):
         disk_limits.limit(captured, int(self.rate), self.operations)
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        if not disk_limits.changed(captured):
+        if not disk_limits.describe_changes(captured):
             return Effect(False, "limited no disk")
-        moved = disk_limits.moved(Path(captured["group"]), captured["disks"]) - captured.get("moved", 0)
+        moved = disk_limits.bytes_transferred(Path(captured["group"]), captured["disks"]) - captured.get(
+            "moved", 0
+        )
         return Effect(True, f"limited {reserves.about(moved)} of reads and writes", moved > 0)
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
         disk_limits.restore(captured)
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
-        if left := disk_limits.changed(captured):
+        if left := disk_limits.describe_changes(captured):
             return ReadBack(False, f"the disks of {node.name} are still limited: {left}")
         return ReadBack(True, f"the disks of {node.name} have the limits that they had before")

@@ -34,7 +34,7 @@ class Stop(Fault):
         driver.stop(captured, self.grace)
 
     def effect(self, driver: CanRestart, node: Node, captured: Captured, mark: str) -> Effect:
-        return ending.down(driver, node, captured, "stopped")
+        return ending.measure_downtime(driver, node, captured, "stopped")
 
     def heal(self, driver: CanRestart, node: Node, captured: Captured, mark: str) -> None:
         driver.start(node, captured)

@@ -79,7 +79,7 @@ class Throttle(Fault):
         return {**captured, "usage": asdict(before or Usage())}
 
     def capture_among(self, driver: Any, node: Node, peers: Sequence[Node]) -> Captured:
-        """With `life`, the rollback starts a node that the limit has killed: see `engine.undo.revival`."""
+        """Records the limits. For a memory limit, also records how to restart a node that it kills."""
         captured = self.capture(driver, node)
         if self.memory is not None:
             life = driver.capture(node)
@@ -90,29 +90,29 @@ class Throttle(Fault):
         driver.limit(captured, mark, self.cpu, None if self.memory is None else int(self.memory))
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        """A limit that the node never reaches is not enough: the node runs exactly as without it."""
+        """Measures how much the node was limited. A limit that it never reaches has tested nothing."""
         if not isinstance(driver, Metered):
             return super().effect(driver, node, captured, mark)
-        now, life = driver.usage(captured, mark), self._life(driver, node, captured)
+        now, life = driver.usage(captured, mark), self._check_process(driver, node, captured)
         if not life.untouched and self.memory is not None:
             ended = f"ended under the limit of {about(self.memory)}"
-            if not life.gone or (now and self._holds(now)):
+            if not life.gone or (now and self._is_limited(now)):
                 return Effect(True, ended)
             return Effect(False, f"{ended} and was restarted without it", ended=True)
         before = Usage(**captured.get("usage", {}))
-        if now is None or not self._holds(now) or self._holds(before):
+        if now is None or not self._is_limited(now) or self._is_limited(before):
             return Effect(False)
-        figures = [] if self.cpu is None else [_processor(self.cpu, before, now)]
-        figures += [] if self.memory is None else [_memory(now.memory or 0, before, now)]
+        figures = [] if self.cpu is None else [_describe_cpu_usage(self.cpu, before, now)]
+        figures += [] if self.memory is None else [_describe_memory_usage(now.memory or 0, before, now)]
         return Effect(True, join([text for text, _ in figures]), any(reached for _, reached in figures))
 
-    def _life(self, driver: Any, node: Node, captured: Captured) -> ReadBack:
+    def _check_process(self, driver: Any, node: Node, captured: Captured) -> ReadBack:
         life: ReadBack = (
             driver.running(node, captured["life"]) if "life" in captured else ReadBack(True, "", True)
         )
         return life
 
-    def _holds(self, now: Usage) -> bool:
+    def _is_limited(self, now: Usage) -> bool:
         cpu = self.cpu is None or (now.cpu is not None and now.cpu <= self.cpu + ROUNDING)
         return cpu and (self.memory is None or (now.memory is not None and now.memory <= self.memory))
 
@@ -123,7 +123,7 @@ class Throttle(Fault):
         return driver.unlimited(captured, mark)
 
 
-def _processor(limit: float, before: Usage, now: Usage) -> tuple[str, bool]:
+def _describe_cpu_usage(limit: float, before: Usage, now: Usage) -> tuple[str, bool]:
     """The figure of a processor limit, and whether the node has reached the limit."""
     waited = now.throttled - (before.throttled if now.throttled >= before.throttled else 0)  # else restarted
     if waited <= 0:
@@ -131,8 +131,8 @@ def _processor(limit: float, before: Usage, now: Usage) -> tuple[str, bool]:
     return f"throttled for {seconds(waited)} at {limit:g} processors", True
 
 
-def _memory(limit: int, before: Usage, now: Usage) -> tuple[str, bool]:
-    """As `_processor`, of a memory limit."""
+def _describe_memory_usage(limit: int, before: Usage, now: Usage) -> tuple[str, bool]:
+    """Returns a text on the memory used, and whether the node has reached the limit."""
     hits, kills = now.hits - before.hits, now.kills - before.kills
     text = f"used {about(now.used)} of {about(limit)}"
     if kills > 0:

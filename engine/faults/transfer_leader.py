@@ -21,7 +21,7 @@ class _TellsSuccessor(Protocol):
 @runtime_checkable
 class _LeadsAmong(Protocol):
     def capture_lead_among(self, node: Node, peers: Sequence[Node], to: str, back: bool) -> Captured:
-        """As `capture_lead`, with the other nodes of the service."""
+        """Records what a leader change needs, for a driver that must know the node's peers."""
 
 
 @dataclass(frozen=True)
@@ -74,7 +74,7 @@ class TransferLeader(Fault):
         return Effect(bool(leader), f"made {leader} the leader" if leader else "did not change the leader")
 
     def is_tested(self, lasted: float, planned: float) -> bool:
-        """The change is the test, also where the old leader is elected again."""
+        """Accepts any duration: the change is the test, even if the old leader is elected again."""
         return lasted > 0
 
     def heal(self, driver: CanLead, node: Node, captured: Captured, mark: str) -> None:

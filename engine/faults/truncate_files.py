@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from engine.faults import FaultTrait
-from engine.faults.shared.files import OnFiles, patterns, written
+from engine.faults.shared.files import OnFiles, describe_patterns, size_without_padding
 from engine.formats.text import join
 from engine.formats.units import show
 from engine.parameters import param
@@ -26,12 +26,12 @@ class TruncateFiles(OnFiles):
     bytes: float = param(512.0, unit="size", help="Bytes to cut off each file.", least=1)
 
     def line(self, nodes: Sequence[str]) -> str:
-        return f"cut {show(self.bytes, 'size')} off the newest of {patterns(self.files)} of {join(nodes)}"
+        return f"cut {show(self.bytes, 'size')} off the newest of {describe_patterns(self.files)} of {join(nodes)}"
 
     def order(self, paths: list[Path]) -> list[Path]:
         return sorted(paths, key=lambda path: path.stat().st_mtime_ns, reverse=True)
 
     def damage(self, path: Path) -> bool:
-        if end := written(path):
+        if end := size_without_padding(path):
             os.truncate(path, max(0, end - int(self.bytes)))
         return end > 0

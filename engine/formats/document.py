@@ -29,7 +29,7 @@ class _Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[mi
 
 
 def read_text(file: IO[bytes], name: str) -> str:
-    """The text of the file called `name`, with Unix line ends. Raises BadInput, and never reads a large file whole."""
+    """Returns the file's text with Unix line ends. Raises BadInput, and never reads a large file whole."""
     most = 4 * (MAX_CHARACTERS + 1)  # bytes, in any encoding
     data = file.read(most + 1)
     try:
@@ -43,17 +43,20 @@ def read_text(file: IO[bytes], name: str) -> str:
 
 
 def load(text: str) -> tuple[Any, Lines]:
-    """The document, and the line of each path in it (`faults.0.kill` -> 7, counted from 1). Raises BadInput."""
+    """Parses YAML or JSON, and returns it with the line of each path (`faults.0.kill` -> 7).
+
+    Lines are counted from 1. Raises BadInput.
+    """
     if len(text) > MAX_CHARACTERS:
-        raise _refusal(f"the document has {len(text):,} characters; at most {MAX_CHARACTERS:,} are read")
+        raise _bad_input(f"the document has {len(text):,} characters; at most {MAX_CHARACTERS:,} are read")
     lines: Lines = {}
     try:
-        _measure(text)
+        _check_expanded_size(text)
         loader = _Loader(text)
         node = loader.get_single_node()
         if node is None:
-            raise _refusal("the document is empty", 1)
-        _walk(node, "", lines)
+            raise _bad_input("the document is empty", 1)
+        _record_lines(node, "", lines)
         data = loader.construct_document(node)
     except yaml.MarkedYAMLError as error:
         if text.lstrip().startswith("{"):  # JSON may be indented by tabs
@@ -63,13 +66,13 @@ def load(text: str) -> tuple[Any, Lines]:
         if "for the tag" in problem or "undefined alias" in problem:
             # The parser's words would repeat a password such as !abc.
             problem = "unknown tag or alias. Put a value that begins with ! or * in quotes."
-        raise _refusal(f"this is not YAML: {problem}", mark.line + 1 if mark else None) from None
+        raise _bad_input(f"this is not YAML: {problem}", mark.line + 1 if mark else None) from None
     except (yaml.YAMLError, UnicodeError):
-        raise _refusal(
+        raise _bad_input(
             "this is not YAML: it has control characters or invalid Unicode. Remove them."
         ) from None
     except (LookupError, AttributeError, ValueError, TypeError, RecursionError):  # as for `!!bool maybe`
-        raise _refusal(
+        raise _bad_input(
             "this is not YAML: a number, date or tagged value is not valid. Put it in quotes."
         ) from None
     _check_types(data)
@@ -78,34 +81,36 @@ def load(text: str) -> tuple[Any, Lines]:
 
 
 def load_large(text: str, parts: int) -> Any:
-    """YAML that a program wrote, with up to `parts` values of any type, and without lines. Raises BadInput."""
+    """Parses YAML that a program wrote, with up to `parts` values of any type. Raises BadInput."""
     try:
-        _measure(text, parts)
+        _check_expanded_size(text, parts)
         return _Loader(text).get_single_data()
     except (yaml.YAMLError, LookupError, AttributeError, ValueError, TypeError) as error:
         mark = getattr(error, "problem_mark", None)
-        raise _refusal("this is not YAML", mark.line + 1 if mark else None) from None
+        raise _bad_input("this is not YAML", mark.line + 1 if mark else None) from None
 
 
 def load_json(text: str | bytes) -> Any:
-    """The value in a JSON text. Raises BadInput, also for texts that no database stores."""
+    """Parses JSON. Raises BadInput if it is invalid, or has values that no database stores."""
     import orjson  # not above: bare remote hosts have none
 
     try:
         data = orjson.loads(text)  # refuses halves of surrogate pairs
     except orjson.JSONDecodeError as error:
-        raise _refusal(f"this is not JSON: {error}") from None
+        raise _bad_input(f"this is not JSON: {error}") from None
     _check_types(data)
-    json.loads(text, object_pairs_hook=_unambiguous)  # orjson keeps the last value of a repeated key
+    json.loads(
+        text, object_pairs_hook=_dict_without_conflicts
+    )  # orjson keeps the last value of a repeated key
     return data
 
 
-def _unambiguous(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    """The JSON object of `pairs`. Raises BadInput if a key has two different values."""
+def _dict_without_conflicts(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    """Returns the pairs as a dict. Raises BadInput if a key has two different values."""
     result: dict[str, Any] = {}
     for key, value in pairs:
         if result.setdefault(key, value) != value:
-            raise _refusal(f"The key {key[:100]!r} has two values. Keep one of them.")
+            raise _bad_input(f"The key {key[:100]!r} has two values. Keep one of them.")
     return result
 
 
@@ -116,7 +121,7 @@ def check_depth(data: Any) -> None:
         nested = (value for value in level if isinstance(value, dict | list))
         level = [part for value in nested for part in (value.values() if isinstance(value, dict) else value)]
     if level:
-        raise _refusal(f"lists and mappings are nested more than {MAX_DEPTH} deep")
+        raise _bad_input(f"lists and mappings are nested more than {MAX_DEPTH} deep")
 
 
 def check_size(data: Any) -> None:
@@ -130,15 +135,18 @@ def check_size(data: Any) -> None:
         elif isinstance(value, str):
             characters += len(value)
         if len(waiting) > MAX_PARTS:
-            raise _refusal(f"the document has more than {MAX_PARTS:,} parts")
+            raise _bad_input(f"the document has more than {MAX_PARTS:,} parts")
     if characters > MAX_CHARACTERS:
-        raise _refusal(
+        raise _bad_input(
             f"the document has more than {MAX_CHARACTERS:,} characters after its aliases are expanded"
         )
 
 
-def _measure(text: str, most: int = MAX_PARTS) -> None:
-    """Refuses what would grow or nest beyond reason, before it is built: `[&a [x, x], &b [*a, *a], …]`."""
+def _check_expanded_size(text: str, most: int = MAX_PARTS) -> None:
+    """Raises BadInput if the YAML would be too large or too deep once its aliases are expanded.
+
+    It builds nothing, since a text like `[&a [x, x], &b [*a, *a], …]` grows exponentially.
+    """
     sizes: dict[str, tuple[int, int]] = {}  # of what has an anchor: its parts, and its depth
     around: list[tuple[str | None, int, int]] = []  # the open lists and mappings, as far as they were read
     for event in yaml.parse(text, Loader=_Loader):
@@ -151,33 +159,33 @@ def _measure(text: str, most: int = MAX_PARTS) -> None:
             anchor, parts, depth = around.pop()
         elif isinstance(event, yaml.AliasEvent):
             if any(anchor == name for name, _, _ in around):
-                raise _refusal(f"the alias *{anchor} refers to itself", line)
+                raise _bad_input(f"the alias *{anchor} refers to itself", line)
             parts, depth = sizes.get(str(anchor), (1, 0))
         elif isinstance(event, yaml.ScalarEvent):
             parts, depth = 1, 0
             if "\0" in event.value:
-                raise _refusal("a value contains a NUL character, which is not allowed", line)
+                raise _bad_input("a value contains a NUL character, which is not allowed", line)
         else:
             continue
         if len(around) + depth > MAX_DEPTH:
-            raise _refusal(f"lists and mappings are nested more than {MAX_DEPTH} deep", line)
+            raise _bad_input(f"lists and mappings are nested more than {MAX_DEPTH} deep", line)
         if anchor and parts:
             sizes[anchor] = parts, depth
         if around and parts:
             name, before, deepest = around[-1]
             around[-1] = name, before + parts, max(deepest, depth + 1)
             if before + parts > most:
-                raise _refusal(
+                raise _bad_input(
                     f"the document has more than {most:,} parts after its aliases are expanded", line
                 )
 
 
 def _check_types(data: Any) -> None:
-    """Refuses what JSON and the database cannot hold."""
+    """Raises BadInput for values that JSON and the database can't hold."""
     waiting, depth = [data], 0
     while waiting:
         if (depth := depth + 1) > MAX_DEPTH + 1:
-            raise _refusal(f"lists and mappings are nested more than {MAX_DEPTH} deep")
+            raise _bad_input(f"lists and mappings are nested more than {MAX_DEPTH} deep")
         inner: list[Any] = []
         for value in waiting:
             if isinstance(value, dict):
@@ -186,17 +194,18 @@ def _check_types(data: Any) -> None:
                 inner += value
             elif isinstance(value, str):
                 if "\0" in value:
-                    raise _refusal("a value contains a NUL character, which is not allowed")
+                    raise _bad_input("a value contains a NUL character, which is not allowed")
             elif value is not None and not (isinstance(value, int | float) and abs(value) < 2**63):
-                raise _refusal(f"{value!r} is neither a string nor a number")
+                raise _bad_input(f"{value!r} is neither a string nor a number")
         waiting = inner
 
 
-def _refusal(message: str, line: int | None = None) -> BadInput:
+def _bad_input(message: str, line: int | None = None) -> BadInput:
     return BadInput([Problem("", message[:300], line)])
 
 
-def _walk(node: yaml.Node, path: str, lines: Lines) -> None:
+def _record_lines(node: yaml.Node, path: str, lines: Lines) -> None:
+    """Records the line of each path, refuses repeated keys, and keeps names and secrets as strings."""
     if path not in lines:
         lines[path] = node.start_mark.line + 1
     if isinstance(node, yaml.ScalarNode):
@@ -206,10 +215,10 @@ def _walk(node: yaml.Node, path: str, lines: Lines) -> None:
         seen = set()
         for key, value in node.value:
             if not isinstance(key, yaml.ScalarNode):
-                raise _refusal(
+                raise _bad_input(
                     "a key must be a string. Put a value that begins with { or [ in quotes.", lines[path]
                 )
-            _walk(key, path, lines)
+            _record_lines(key, path, lines)
             place = f"{path}.{key.value[:_MAX_PATH]}"[:_MAX_PATH] if path else key.value[:_MAX_PATH]
             lines[place] = key.start_mark.line + 1
             if key.value in seen:
@@ -217,12 +226,12 @@ def _walk(node: yaml.Node, path: str, lines: Lines) -> None:
             seen.add(key.value)
             if key.value in _SECRET_KEYS and value.tag in _NOT_TEXTS:
                 value.tag = _TEXT  # as a number, the password 012345 would become 5349
-            _walk(value, place, lines)
+            _record_lines(value, place, lines)
     elif isinstance(node, yaml.SequenceNode):
         for i, item in enumerate(node.value):
             place = f"{path}.{i}" if path else str(i)
             lines[place] = item.start_mark.line + 1
-            _walk(item, place, lines)
+            _record_lines(item, place, lines)
 
 
 def dump(data: Any) -> str:
@@ -234,7 +243,7 @@ def dump(data: Any) -> str:
 
 
 def line_of(lines: Lines, where: str) -> int | None:
-    """The line of `where`, or of the nearest part around it."""
+    """Returns the line of the path `where`, or of the nearest part around it."""
     while where and where not in lines:
         where = where.rpartition(".")[0]
     return lines.get(where) if where in lines and lines else None

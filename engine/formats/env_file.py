@@ -18,13 +18,13 @@ class Setting(NamedTuple):
 
     @property
     def quote(self) -> str:
-        """The quotation mark around the value, if it has one."""
+        """Returns the quotation mark around the value, or "" if it has none."""
         first = self.source.partition("=")[2].lstrip()[:1]
         return first if first in "'\"" else ""
 
 
 def parse_settings(text: str) -> Iterator[Setting]:
-    """Leaves out comments, and fills in no variables."""
+    """Yields the settings of a `.env` file. It leaves out comments, and fills in no variables."""
     for binding in parse_stream(io.StringIO(text, newline=None)):
         if binding.key or binding.error:
             source, line = binding.original

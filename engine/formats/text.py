@@ -81,13 +81,13 @@ _UNPRINTABLE = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff
 _UNIT = re.compile(r"(\d)(ms\b|s\b)")  # without a space before it
 
 
-def shown(value: str) -> str:
-    """`held` -> `Passed`; a value without words of its own is shown as it is."""
+def display_word(value: str) -> str:
+    """Returns the word that people see for a stored value, as `Passed` for `held`, or else the value."""
     return WORDS.get(value, value)
 
 
 def expectation(name: str) -> str:
-    """`recovers` -> `Recovery time`, `shop: lost writes` -> `shop: Lost writes`."""
+    """Returns the title of an expectation, as `Recovery time` for `recovers`. A service prefix stays."""
     service, colon, own = name.rpartition(": ")
     if own.startswith("effect "):
         return f"{service}{colon}Data check “{own.removeprefix('effect ')}”"
@@ -95,27 +95,30 @@ def expectation(name: str) -> str:
 
 
 def verdict_line(verdict: str, headline: str) -> str:
-    """For the terminal, `FAILED (violated): …`: the shown word, and the one that files and the API have."""
-    return f"{shown(verdict).upper()} ({verdict}): {headline}"
+    """Returns `FAILED (violated): …` for the terminal: the shown word, and the one of files and the API."""
+    return f"{display_word(verdict).upper()} ({verdict}): {headline}"
 
 
 def seconds(value: float | None) -> str:
-    """`1 min 15 s`, `1.42 s`, `130 ms`, `45.0 µs`; "unknown" for None. `static/js/format.js` has the same rules."""
+    """Formats a duration as `1 min 15 s`, `1.42 s`, `130 ms` or `45.0 µs`, and None as "unknown".
+
+    `static/js/format.js` has the same rules.
+    """
     if value is None:
         return "unknown"
     size = abs(value)
     if size >= 59.95:
-        return f"{'-' if value < 0 else ''}{_minutes(round(size))}"
+        return f"{'-' if value < 0 else ''}{_format_minutes(round(size))}"
     for unit, factor in (("s", 1.0), ("ms", 1e3), ("µs", 1e6)):
         if size * factor >= 1 or unit == "µs":
             scaled = value * factor
             digits = 0 if abs(scaled) >= 100 else 1 if abs(scaled) >= 10 else 2
-            return f"{_rounded(scaled, digits)} {unit}" if size else "0 s"
+            return f"{_round_half_up(scaled, digits)} {unit}" if size else "0 s"
     raise AssertionError
 
 
 def recovery_time(took: float | None, *, broken: bool, measured: bool, has_wrong_data: bool = False) -> str:
-    """`11.0 s`, or why there is no time. `broken` says whether the steady state was lost."""
+    """Formats a recovery time, or says why there is none. `broken` means the steady state was lost."""
     if took is not None:
         return seconds(took)
     if broken:
@@ -125,7 +128,7 @@ def recovery_time(took: float | None, *, broken: bool, measured: bool, has_wrong
     return "No errors" if has_wrong_data else "No outage"
 
 
-def _minutes(whole: int) -> str:
+def _format_minutes(whole: int) -> str:
     minutes, rest = divmod(whole, 60)
     hours, minutes = divmod(minutes, 60)
     if hours:
@@ -133,16 +136,16 @@ def _minutes(whole: int) -> str:
     return f"{minutes} min {rest} s" if rest else f"{minutes} min"
 
 
-def _rounded(value: float, digits: int) -> str:
-    """As JavaScript's `toFixed`, so that pages and reports show the same: half is rounded up."""
+def _round_half_up(value: float, digits: int) -> str:
+    """Formats a number like JavaScript's `toFixed`, so that pages and reports show the same."""
     return f"{Decimal(value).quantize(Decimal(1).scaleb(-digits), ROUND_HALF_UP)}"
 
 
 def share(value: float | None) -> str:
-    """`53.7%`, `99.95%`; never rounded up to 100% and never down to 0%."""
+    """Formats a share as `53.7%` or `99.95%`. It never rounds up to 100% or down to 0%."""
     if value is None:
         return "unknown"
-    text = _rounded(value * 100, 2 if value > 0.99 else 1)
+    text = _round_half_up(value * 100, 2 if value > 0.99 else 1)
     if text == "100.00":
         return "100%" if value == 1 else "> 99.99%"
     if text == "0.0":
@@ -151,28 +154,28 @@ def share(value: float | None) -> str:
 
 
 def quantity(value: float | None, unit: str) -> str:
-    """`unit` is "share" or "duration", as in `engine.formats.units`."""
+    """Formats a value whose `unit` is "share" or "duration", as in `engine.formats.units`."""
     return share(value) if unit == "share" else seconds(value)
 
 
 def bound(text: str) -> str:
-    """A comparison as it is printed: `>= 200ms` -> `≥ 200 ms`."""
+    """Formats a comparison for people, so that `>= 200ms` becomes `≥ 200 ms`."""
     return _UNIT.sub(r"\1 \2", text.replace(">=", "≥").replace("<=", "≤"))
 
 
 def limit(value: float, unit: str) -> str:
-    """A limit as people set it: `10 s` and `60%`, where a measured value is `10.0 s` and `60.0%`."""
+    """Formats a limit as people set it: `10 s` and `60%`, not `10.0 s` and `60.0%`."""
     long = unit == "duration" and value >= 60
     return seconds(value) if long else bound(units.show(value, unit))
 
 
 def count(number: int, noun: str) -> str:
-    """`1 write`, `3,214 writes`."""
+    """Returns the number with its noun, as in `1 write` and `3,214 writes`."""
     return f"{number:,} {noun}{'' if number == 1 else 'es' if noun.endswith('ss') else 's'}"
 
 
 def join(items: Sequence[str], *, most: int | None = None) -> str:
-    """`n1`, `n1 and n2`, `n1, n2 and n3`. Items beyond `most` are only counted: `n1, n2 and 5 more`."""
+    """Joins items as `n1, n2 and n3`. Those beyond `most` are only counted: `n1, n2 and 5 more`."""
     if most is not None and len(items) > most:
         items = [*items[:most], f"{len(items) - most:,} more"]
     *first, last = items
@@ -180,12 +183,12 @@ def join(items: Sequence[str], *, most: int | None = None) -> str:
 
 
 def in_order(name: str) -> list[str | int]:
-    """A sort key that puts api-2 before api-10."""
+    """Returns a sort key that puts api-2 before api-10."""
     return [int(part) if part.isdecimal() else part for part in re.split(r"(\d+)", name)]
 
 
 def capitalize(text: str) -> str:
-    """The text with its first letter in upper case; unlike `str.capitalize`, the others stay as they are."""
+    """Puts the first letter in upper case. Unlike `str.capitalize`, it leaves the others alone."""
     return text[:1].upper() + text[1:]
 
 
@@ -194,17 +197,17 @@ def uncapitalize(text: str) -> str:
 
 
 def printable(value: object) -> str:
-    """The text without the characters that XML 1.0 forbids."""
+    """Returns the value as text, with the characters that XML 1.0 forbids replaced."""
     return _UNPRINTABLE.sub("\ufffd", str(value))
 
 
 def shorten(line: str, length: int) -> str:
-    """The line, cut at a word where it has more than `length` characters."""
+    """Cuts the line at a word if it has more than `length` characters."""
     return line if len(line) <= length else f"{line[: length - 1].rpartition(' ')[0].rstrip(',;:')}…"
 
 
 def shorten_sentence(line: str, length: int) -> str:
-    """As `shorten`, but it leaves out the whole of a bracket that the cut would leave open."""
+    """Cuts the line at a word, and drops the whole of a bracket that the cut would leave open."""
     cut, opened = shorten(line, length), []
     for place, letter in enumerate(cut if cut != line else ""):
         if letter in "([":
@@ -215,7 +218,7 @@ def shorten_sentence(line: str, length: int) -> str:
 
 
 def group_by_text(texts: Iterable[tuple[str, str]]) -> list[str]:
-    """(name, text) pairs with each text once, behind all its names: `n1 and n2: gone`."""
+    """Returns each text of the (name, text) pairs once, behind all its names: `n1 and n2: gone`."""
     names_of: dict[str, dict[str, None]] = {}
     for name, text in texts:
         names_of.setdefault(text, {})[name] = None
@@ -223,7 +226,7 @@ def group_by_text(texts: Iterable[tuple[str, str]]) -> list[str]:
 
 
 def document_changes(base: str, other: str) -> list[tuple[str, str]]:
-    """What differs between two documents: (kind, line) with kind add, del, at or same; [] where nothing does."""
+    """Returns the diff of two documents as (kind, line), where kind is add, del, at or same."""
     kinds = {"+": "add", "-": "del", "@": "at"}
     lines = difflib.unified_diff(base.splitlines(), other.splitlines(), n=2, lineterm="")
     return [(kinds.get(line[:1], "same"), line) for line in list(lines)[2:]]

@@ -13,7 +13,7 @@ _ENDS_LINK = re.compile(r"""[ "'<>()`{}|\\]""")  # in Markdown or a terminal; Gr
 
 def check() -> None:
     """Raises Refused if the setting is given and can't be used."""
-    if os.environ.get(SETTING, "").strip() and not _template():
+    if os.environ.get(SETTING, "").strip() and not _url_template():
         raise Refused(
             f"{SETTING} must be an http or https URL with {PLACEHOLDER} and without a login.",
             f"Example: https://jaeger.example.com/trace/{PLACEHOLDER}",
@@ -21,11 +21,11 @@ def check() -> None:
 
 
 def link(trace_id: str) -> str:
-    """Empty without a valid setting and a valid id."""
-    url = _template().replace(PLACEHOLDER, trace_id) if re.fullmatch("[0-9a-f]{32}", trace_id) else ""
+    """Returns the URL of the trace's page, or "" without a valid setting and a valid id."""
+    url = _url_template().replace(PLACEHOLDER, trace_id) if re.fullmatch("[0-9a-f]{32}", trace_id) else ""
     return _ENDS_LINK.sub(lambda found: f"%{ord(found[0]):02X}", url)
 
 
-def _template() -> str:
+def _url_template() -> str:
     url = os.environ.get(SETTING, "").strip()
     return url if PLACEHOLDER in url and _PAGE.fullmatch(url) else ""

@@ -33,7 +33,7 @@ _SEVERAL_PARTS = re.compile(rf"(?:{_PART.pattern}){{2,7}}")
 
 
 def parse(text: object, unit: str) -> float:
-    """`text` in base units: seconds, events a second, bytes, or a share between 0 and 1.
+    """Converts `text` to seconds, events a second, bytes, or a share between 0 and 1.
 
     Raises ValueError, with what would be right, for anything else. A bare 0 needs no unit.
     """
@@ -58,24 +58,24 @@ def parse(text: object, unit: str) -> float:
 
 
 def show(value: float, unit: str) -> str:
-    """The shortest text that `parse` reads back as `value`."""
+    """Returns the shortest text that `parse` reads back as `value`."""
     if value == 0:
         return {"duration": "0s", "rate": "0/s", "size": "0B", "share": "0%"}[unit]
     if unit == "share":
-        return f"{_number(value * 100)}%"
+        return f"{_format_number(value * 100)}%"
     if unit == "rate":
-        return f"{_number(value)}/s"
+        return f"{_format_number(value)}/s"
     if unit == "size":
         steps = [("GiB", 2.0**30), ("MiB", 2.0**20), ("KiB", 2.0**10), ("B", 1.0)]
         for suffix, factor in steps:
             if value >= factor and (value / factor).is_integer():
-                return f"{_number(value / factor)}{suffix}"
-        return f"{_number(value)}B"
+                return f"{_format_number(value / factor)}{suffix}"
+        return f"{_format_number(value)}B"
     for suffix, factor in [("s", 1.0), ("ms", 1e-3), ("us", 1e-6), ("ns", 1e-9)]:
         if value >= factor:
-            return f"{_number(value / factor)}{suffix}"
-    return f"{_number(value)}s"
+            return f"{_format_number(value / factor)}{suffix}"
+    return f"{_format_number(value)}s"
 
 
-def _number(value: float) -> str:
+def _format_number(value: float) -> str:
     return f"{round(value, 9):.10g}"

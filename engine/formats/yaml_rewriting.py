@@ -40,9 +40,9 @@ def rewrite(text: str, wanted: Any, normalize: Callable[[Any], Any] = lambda doc
         return text
     if text == dump(written):
         return dump(wanted)
-    for edited in _edits(_without(text, remarks), (before, written), wanted):
+    for edited in _candidate_texts(_remove_remark_lines(text, remarks), (before, written), wanted):
         with suppress(BadInput, yaml.YAMLError):
-            result = _put_back(remarks, text, edited)
+            result = _restore_remarks(remarks, text, edited)
             if normalize(load(result)[0]) == wanted:
                 return result
     return dump_below_comments(text, wanted)
@@ -105,7 +105,7 @@ def _is_before_keys(row: str) -> bool:
     return bool(re.fullmatch(r" *-? *(#.*)?", row))
 
 
-def _edits(text: str, originals: tuple[Any, ...], wanted: Any) -> Iterator[str]:
+def _candidate_texts(text: str, originals: tuple[Any, ...], wanted: Any) -> Iterator[str]:
     """Yields texts that may mean `wanted`, the closest to `text` first. An alias, for example, may spoil one."""
     editor = YAML()
     editor.preserve_quotes, editor.width = True, len(text) + 100
@@ -149,7 +149,7 @@ def _align(old: list[str], new: list[str]) -> list[tuple[range, range]]:
 
 
 def _find_remarks(text: str) -> Iterator[_Remark]:
-    """Only what is between the tokens counts, since a string may also contain a # or an empty line."""
+    """Yields the comments and empty lines between the tokens, since a string may contain both too."""
     position = 0
     for token in yaml.scan(text, yaml.SafeLoader):  # unlike the parser in C, it counts characters
         for found in re.compile(r"(?m)^ *(#.*|(?=\n))|#.*").finditer(text, position, token.start_mark.index):
@@ -157,15 +157,15 @@ def _find_remarks(text: str) -> Iterator[_Remark]:
         position = max(position, token.end_mark.index)
 
 
-def _without(text: str, remarks: list[_Remark]) -> str:
-    """The library ties a line of comment to the value above it, so it would remove both together."""
+def _remove_remark_lines(text: str, remarks: list[_Remark]) -> str:
+    """Removes comment lines and empty lines, since the library would delete them with the value above."""
     rows = {remark.row for remark in remarks if remark.is_alone}
     return "\n".join(line for row, line in enumerate(text.split("\n")) if row not in rows)
 
 
-def _put_back(remarks: list[_Remark], text: str, edited: str) -> str:
+def _restore_remarks(remarks: list[_Remark], text: str, edited: str) -> str:
     """Puts each remark of `text` that `edited` lacks above the line which has taken the place of its own."""
-    old, new = _without(text, remarks).split("\n"), edited.split("\n")
+    old, new = _remove_remark_lines(text, remarks).split("\n"), edited.split("\n")
     stretches = _align([line.strip() for line in old], [line.strip() for line in new])
     places = [min(place.start + i, place.stop) for source, place in stretches for i in range(len(source))] + [
         len(new)

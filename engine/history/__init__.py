@@ -74,13 +74,13 @@ class History:
         return len(self._given_ops or []) if self._given_columns is None else len(self._given_columns)
 
     def at(self, rows: Iterable[int]) -> list[Op]:
-        """The operations of these rows."""
+        """Returns the operations of these rows."""
         if "ops" in self.__dict__ or self._given_ops is not None:
             return [self.ops[row] for row in rows]
         return [self._op(int(row)) for row in rows]
 
     def by_key(self) -> dict[Any, list[Op]]:
-        """The operations on each object; a history of one object has the key None."""
+        """Returns the operations on each object. A history of one object has the key None."""
         by_key: dict[Any, list[Op]] = {}
         for op in self.ops:
             by_key.setdefault(op.key, []).append(op)
@@ -133,7 +133,7 @@ def _columns(ops: list[Op]) -> Columns:
 
 
 def read(path: Path, format: str = "auto") -> History:
-    """The history in a file, folder or archive; `format` is one of FORMATS.
+    """Reads the history in a file, folder or archive. `format` is one of FORMATS.
 
     Raises BadInput, with the line where there is one. Skips the events of the nemesis, and in JSON Lines an
     incomplete last line.
@@ -142,7 +142,7 @@ def read(path: Path, format: str = "auto") -> History:
         return History(columns=arrow_reader.read(path))
     pieces = source.pieces(path)
     first = next(pieces, b"")
-    name = _format(path, first) if format == "auto" else format
+    name = _detect_format(path, first) if format == "auto" else format
     try:
         events = READERS[name](chain([first], pieces))
     except RecursionError:
@@ -153,7 +153,7 @@ def read(path: Path, format: str = "auto") -> History:
 
 
 def events(history: History) -> Iterator[dict[str, Any]]:
-    """The events of a history in Jepsen's shape, ordered by their index."""
+    """Returns the events of a history in Jepsen's shape, ordered by their index."""
     events: list[dict[str, Any]] = []
     for op in history.ops:
         invoked = {
@@ -186,7 +186,7 @@ def events(history: History) -> Iterator[dict[str, Any]]:
 
 
 def in_run(directory: Path) -> Path | None:
-    """The history file in the directory of a run; None where its workload never began."""
+    """Returns the history file in the directory of a run, or None if its workload never began."""
     path = directory / FILE_NAME
     return path if path.exists() else None
 
@@ -198,8 +198,8 @@ def _is_arrow(path: Path) -> bool:
         return path.suffix == ".arrows" or file.read(4) == b"\xff\xff\xff\xff"
 
 
-def _format(path: Path, data: source.Data) -> str:
-    """JSON begins with a bracket and a quote, a number or nothing; EDN with a keyword, a tag or a comment."""
+def _detect_format(path: Path, data: source.Data) -> str:
+    """Tells the format by the first bytes: EDN begins with a keyword, tag or comment, JSON with a bracket."""
     start = data[:FORMAT_BYTES]
     if re.match(rb"[\s,]*+([\[(]\s*+)*(\{\s*:|#|;|\(|\[\s*:)", start):
         return "edn"

@@ -39,7 +39,7 @@ REST = (*NUMBERS, *TEXTS, *VALUES.values())
 
 
 def read(path: Path) -> Columns:
-    """Operations in the order of their calls, up to the first incomplete batch.
+    """Reads the operations of an Arrow file in the order of their calls, up to the first incomplete batch.
 
     Raises BadInput where the file is Arrow but not a history.
     """
@@ -52,7 +52,7 @@ def read(path: Path) -> Columns:
 
 
 def _schema(path: Path) -> Any:
-    """None where the file ends before its schema does."""
+    """Returns the file's schema, or None if the file ends before its schema does."""
     import pyarrow as pa
 
     try:
@@ -63,7 +63,7 @@ def _schema(path: Path) -> Any:
 
 
 def _batches(path: Path, names: Sequence[str]) -> Iterator[Any]:
-    """The complete batches, with only these columns unpacked."""
+    """Yields the file's complete batches, with only these columns unpacked."""
     import pyarrow as pa
 
     file_schema = _schema(path)
@@ -78,7 +78,7 @@ def _batches(path: Path, names: Sequence[str]) -> Iterator[Any]:
 
 
 def _next_batch(stream: Any) -> Any:
-    """None at the end."""
+    """Returns the stream's next batch, or None at its end."""
     try:
         return stream.read_next_batch()
     except (StopIteration, EOFError):
@@ -104,13 +104,13 @@ class _Places:
             first = int(self._places[begin])
             np.add(column[begin:end], increment, out=target[first : first + end - begin], casting="same_kind")
 
-    def of(self, rows: Any) -> Ints:
+    def for_rows(self, rows: Any) -> Ints:
         places: Ints = self._places[rows]
         return places
 
 
-def _joined(batches: Iterator[Any], places: Sequence[Ints]) -> Iterator[tuple[Any, _Places]]:
-    """The rows in batches of at least MIN_ROWS, with their places. A thread unpacks the next batch meanwhile."""
+def _join_small_batches(batches: Iterator[Any], places: Sequence[Ints]) -> Iterator[tuple[Any, _Places]]:
+    """Yields the rows in batches of at least MIN_ROWS, with their places. A thread unpacks the next one."""
     import pyarrow as pa
 
     group: list[tuple[Any, Ints]] = []
@@ -154,7 +154,7 @@ class _Reader:
         self._ranges: list[tuple[int, int]] = []  # the lowest and highest value of each batch
 
     def take(self, batches: Iterator[Any]) -> None:
-        for batch, places in _joined(batches, self._places):
+        for batch, places in _join_small_batches(batches, self._places):
             for name, null in NUMBERS.items():
                 self._take_numbers(name, batch.column(name), places, null)
             for name in TEXTS:
@@ -173,7 +173,7 @@ class _Reader:
         places.put(self._numbers[name], column.to_numpy())
 
     def _take_codes(self, name: str, column: Any, places: _Places) -> None:
-        """Codes as in a `Table`, where null is 0. Raises BadInput where a dictionary does not extend the last one."""
+        """Stores a text column as codes, with 0 for null. Raises BadInput unless its dictionary extends the last."""
         before = self._dictionaries.get(name)
         dictionary = column.dictionary
         if before is not None and not dictionary.slice(0, len(before)).equals(before):
@@ -191,7 +191,7 @@ class _Reader:
             self._ranges.append((ends["min"], ends["max"]))
         if texts.null_count < len(texts):
             present = texts.is_valid().to_numpy(zero_copy_only=False)
-            self._texts[name].append((texts.drop_null().dictionary_encode(), places.of(present)))
+            self._texts[name].append((texts.drop_null().dictionary_encode(), places.for_rows(present)))
 
     def columns(self) -> Columns:
         numbers = self._numbers
@@ -244,7 +244,7 @@ class _Reader:
         if not self._ranges:
             for column in columns:
                 column[:] = NONE
-        elif span := Span.covering(low, high, 2 * len(self._index)):
+        elif span := Span.for_range(low, high, 2 * len(self._index)):
             values = span
             for column in columns:
                 span.encode(column, out=column)

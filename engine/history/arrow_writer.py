@@ -30,7 +30,7 @@ WITHOUT_END: Row = (None, None, int(Outcome.INFO), None, None, None, None)  # th
 
 
 def schema() -> Any:
-    """The columns of a history file."""
+    """Returns the Arrow schema of a history file."""
     import pyarrow as pa
 
     coded = pa.dictionary(pa.int32(), pa.utf8())
@@ -57,7 +57,7 @@ def schema() -> Any:
 
 
 def options() -> Any:
-    """Compression with lz4: zstd halves the file, but reading it takes twice as long."""
+    """Returns the write options, with lz4. zstd halves the file, but reading it takes twice as long."""
     import pyarrow as pa
 
     return pa.ipc.IpcWriteOptions(compression="lz4", emit_dictionary_deltas=True)
@@ -140,15 +140,15 @@ class Writer:
         }
         columns = {name: pa.array(column, self._schema.field(name).type) for name, column in numbers.items()}
         for name, texts in zip(TEXTS, (f, key, error, node), strict=True):
-            columns[name] = self._coded(name, texts)
-        columns["value"], columns["text"] = _values(value)
-        columns["result"], columns["result_text"] = _values(result)
+            columns[name] = self._encode_texts(name, texts)
+        columns["value"], columns["text"] = _split_values(value)
+        columns["result"], columns["result_text"] = _split_values(result)
         arrays = [columns[name] for name in self._schema.names]
         self._stream.write_batch(pa.RecordBatch.from_arrays(arrays, schema=self._schema))
         self._file.flush()
 
-    def _coded(self, name: str, column: tuple[str | None, ...]) -> Any:
-        """Texts as codes; the dictionary of a column only grows, so that a batch holds its new texts only."""
+    def _encode_texts(self, name: str, column: tuple[str | None, ...]) -> Any:
+        """Encodes a text column. Its dictionary only grows, so that a batch holds only its new texts."""
         table = self._tables[name]
         codes = [table.setdefault(text, len(table)) if text else None for text in column]
         indices = self._pa.array(codes, self._pa.int32())
@@ -160,8 +160,8 @@ class Writer:
         self._file.close()
 
 
-def _values(column: tuple[Any, ...]) -> tuple[Any, Any]:
-    """Two columns: the whole numbers, and all other values as JSON."""
+def _split_values(column: tuple[Any, ...]) -> tuple[Any, Any]:
+    """Splits values into two columns: the whole numbers, and all other values as JSON."""
     import pyarrow as pa
 
     numbers = [value if type(value) is int and abs(value) < NUMBER_LIMIT else None for value in column]
@@ -182,7 +182,7 @@ class Tail:
         self._events = 0  # that were given
 
     def read(self) -> Iterator[Json]:
-        """The events since the last call, in Jepsen's shape and ordered by their index."""
+        """Yields the events since the last call, in Jepsen's shape and ordered by their index."""
         import pyarrow as pa
 
         skipped = 0
@@ -198,14 +198,14 @@ class Tail:
             self._stream = None  # missing, or read during a write: the next call opens the file again
 
     def _next_batch(self) -> Any:
-        """None where the file ends for now."""
+        """Returns the next batch, or None where the file ends for now."""
         try:
             return self._stream.read_next_batch()
         except StopIteration:
             return None
 
     def _new_events(self, batch: Any) -> list[Json]:
-        """The events that no earlier batch held: the row of an operation comes again when it has ended."""
+        """Returns the events that no earlier batch held. An operation's row comes again when it has ended."""
         events = [
             event for row in batch.to_pylist() for event in _events(row) if event["index"] >= self._events
         ]
@@ -215,7 +215,7 @@ class Tail:
 
 
 def _events(row: Json) -> Iterator[Json]:
-    """The invocation of an operation, and its completion if there is one, in Jepsen's shape."""
+    """Yields the invocation of an operation, and its completion if there is one, in Jepsen's shape."""
     shared = {"process": row["process"], "f": row["f"], "key": row["key"]}
     value = row["value"] if row["text"] is None else orjson.loads(row["text"])
     yield {"index": row["index"], "time": row["invoked"], "type": "invoke", **shared, "value": value}

@@ -47,7 +47,7 @@ class Table:
         return self._codes[name]
 
     def known(self, value: Any) -> int:
-        """The code of a plain value, or -1 where the table lacks it."""
+        """Returns the code of a plain value, or -1 if the table lacks it."""
         return self._codes.get((bool, value) if isinstance(value, bool) else value, -1)
 
     def __len__(self) -> int:
@@ -84,8 +84,8 @@ class Span(Table):
     _high: int = -1
 
     @classmethod
-    def covering(cls, low: int, high: int, count: int) -> "Span | None":
-        """For `count` numbers from `low` to `high`; None where the range is much larger than their count."""
+    def for_range(cls, low: int, high: int, count: int) -> "Span | None":
+        """Returns a table for `count` numbers from `low` to `high`, or None if the range is far larger."""
         if high - low > 4 * count + 1024:
             return None
         span = cls(cast(list[Any], _SpanValues(low, high)))
@@ -94,7 +94,7 @@ class Span(Table):
         return span
 
     def encode(self, numbers: Ints, out: Ints | None = None) -> Ints:
-        """The codes of numbers in the range, without a Python object for each; a lower number becomes null."""
+        """Returns the codes of numbers in the range, without a Python object for each. A lower one becomes null."""
         offset = self._low - 1
         codes: Ints = np.maximum(numbers, offset, out=out)
         codes -= offset
@@ -141,7 +141,7 @@ class Columns:
         return len(self.index)
 
     def named(self, *names: str) -> Bools:
-        """Which rows have one of these names as their `f`."""
+        """Returns a mask of the rows that have one of these names as their `f`."""
         rows = np.zeros(len(self), bool)
         for name in names:
             if (code := self.fs.known(name)) >= 0:
@@ -149,12 +149,12 @@ class Columns:
         return rows
 
     def names(self) -> set[str]:
-        """Every `f` that occurs."""
+        """Returns the name (`f`) of every operation that occurs."""
         return {self.fs.values[code] for code in np.flatnonzero(np.bincount(self.f)).tolist()}
 
 
 def is_transaction(value: Any) -> bool:
-    """Is it a list of steps such as ["r", 1, null]?"""
+    """Returns whether the value is a list of steps such as ["r", 1, null]."""
     return (
         isinstance(value, list)
         and bool(value)

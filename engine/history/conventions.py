@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 
 from engine.history.columns import NONE, Columns, Ints, is_transaction
-from engine.history.pairing import INVOKE, Events, bad, pair
+from engine.history.pairing import INVOKE, Events, pair, refuse_line
 
 KEYED = {  # operations that may have their key in the value
     "read",
@@ -28,17 +28,17 @@ SAMPLE = 200  # transactions whose steps tell how all of them are named
 
 
 def operations(events: Events) -> Columns:
-    """The operations of a file, once its conventions are known. Raises BadInput with the line."""
+    """Pairs a file's events into operations, whatever conventions its tool has. Raises BadInput with the line."""
     if not len(events.line):
         return pair(events)
-    events = _with_transactions(_with_keys(_in_order(events)))
+    events = _with_transactions(_with_keys(_break_time_ties(events)))
     if (events.type == INVOKE).any():
         return pair(events)
     return replace(pair(_with_calls(events)), calls_known=False)
 
 
-def _in_order(events: Events) -> Events:
-    """Where most events have the time of the one before, as with seconds, their order in the file tells more."""
+def _break_time_ties(events: Events) -> Events:
+    """Makes the times distinct in file order if most equal the one before, as with whole seconds."""
     steps = np.diff(events.time)
     if not len(steps) or steps.min() < 0 or 3 * np.count_nonzero(steps == 0) < 2 * len(steps):
         return events
@@ -46,8 +46,8 @@ def _in_order(events: Events) -> Events:
     return replace(events, time=np.maximum.accumulate(events.time - place) + place)
 
 
-def _calls(events: Events) -> Ints:
-    """The rows of the calls, or of all events where no call was recorded."""
+def _call_rows(events: Events) -> Ints:
+    """Returns the rows of the calls, or of all events if no call was recorded."""
     rows = np.flatnonzero(events.type == INVOKE)
     return rows if len(rows) else np.arange(len(events.type))
 
@@ -58,7 +58,7 @@ def _names(events: Events) -> set[str]:
 
 def _with_transactions(events: Events) -> Events:
     """Names an operation `txn` whose value is a list of steps such as ["r", 1, null], whatever its f."""
-    rows = _calls(events)
+    rows = _call_rows(events)
     if not is_transaction(events.values.values[events.value[rows[0]]]):
         return events
     values = [events.values.values[code] for code in np.unique(events.value).tolist()]
@@ -76,10 +76,11 @@ def _with_transactions(events: Events) -> Events:
 
 
 def _with_keys(events: Events) -> Events:
+    """Moves keys that stand in front of the values, as jepsen.independent writes them, to their own column."""
     if (events.key != NONE).any() or not _names(events) <= KEYED:
         return events
     cas = events.fs.known("cas")
-    rows = _calls(events)
+    rows = _call_rows(events)
     calls = (
         (events.fs.values[events.f[row]], events.values.values[events.value[row]]) for row in rows.tolist()
     )
@@ -93,14 +94,14 @@ def _with_keys(events: Events) -> Events:
             continue  # an error in the place of the value
         if isinstance(parts[0], list | dict):
             message = f"the key in front of the value must be a string or a number, not {parts[0]!r}"
-            bad(events.line[row], message)
+            refuse_line(events.line[row], message)
         key[row] = events.keys.code(parts[0])
         value[row] = events.values.code(parts[1:] if events.f[row] == cas and len(parts) == 3 else parts[1])
     return replace(events, key=key, value=value)
 
 
 def _have_keys(calls: Iterable[tuple[str, Any]]) -> bool:
-    """Has each call a key in front of its value? At least one must show it: a read of [key null], or a cas."""
+    """Returns whether each call has a key in front of its value, as a read of [key null] or a cas must show."""
     is_shown = False
     for f, value in calls:
         if not isinstance(value, list) or len(value) not in ((2, 3) if f == "cas" else (2,)):

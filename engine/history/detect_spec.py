@@ -14,7 +14,7 @@ MAX_VALUES = 200  # that are inspected
 
 
 def detect(history: History) -> str:
-    """Raises BadInput where the operations fit no spec, or more than one."""
+    """Returns the name of the spec that fits the operations. Raises BadInput if none or several do."""
     names = history.columns.names()
     if not names:
         raise BadInput([Problem("", "there is no operation in it")])
@@ -22,9 +22,9 @@ def detect(history: History) -> str:
         if names <= own and names & _DISTINCTIVE[spec]:
             return spec
     if names == {"txn"}:
-        return _of_transactions(history)
+        return _transaction_spec(history)
     if names <= {"add", "read"}:
-        return _of_additions(history)
+        return _addition_spec(history)
     listed = ", ".join(sorted(names))
     raise BadInput(
         [Problem("--spec", f"The data model can't be detected from the operations {listed}. Choose one.")]
@@ -49,20 +49,20 @@ _DISTINCTIVE = {  # operations of which one at least must occur
 }
 
 
-def _of_transactions(history: History) -> str:
+def _transaction_spec(history: History) -> str:
     c = history.columns
-    values = [value for value in _some(history, np.arange(len(c))) if isinstance(value, list)]
+    values = [value for value in _sample_values(history, np.arange(len(c))) if isinstance(value, list)]
     steps = [step for value in values for step in value if isinstance(step, list) and len(step) == 3]
     writes = {str(step[0]) for step in steps} - {"r"}
     lists = any(step[0] == "r" and isinstance(step[2], list | tuple) for step in steps)
     return "list-append" if "append" in writes or (lists and not writes) else "rw-register"
 
 
-def _of_additions(history: History) -> str:
-    """A read gives the list of a set, the number of a counter or the balances of a bank."""
+def _addition_spec(history: History) -> str:
+    """Tells a set, a counter and a bank apart by what reads return: a list, a number or balances."""
     c = history.columns
     reads = np.flatnonzero(c.named("read") & (c.outcome == Outcome.OK))
-    answers = [value for value in _some(history, reads) if value is not None]
+    answers = [value for value in _sample_values(history, reads) if value is not None]
     only_reads = c.names() == {"read"}
     if only_reads and any(isinstance(value, dict) for value in answers):
         return "bank"
@@ -81,16 +81,16 @@ def _of_additions(history: History) -> str:
     return "counter"
 
 
-def taken_for(spec: str, specs: Iterable[str]) -> Problem:
-    """What to add to the errors about a history whose spec was detected."""
+def detection_hint(spec: str, specs: Iterable[str]) -> Problem:
+    """Returns the hint to add to the errors about a history whose spec was detected."""
     return Problem(
         "--spec",
         f"The data model was detected as {spec}. If that is wrong, choose one of: {', '.join(specs)}.",
     )
 
 
-def _some(history: History, rows: Any) -> list[Any]:
-    """The answers of the first rows, or their arguments without an answer."""
+def _sample_values(history: History, rows: Any) -> list[Any]:
+    """Returns the answers of the first rows, or their arguments where they have no answer."""
     c = history.columns
     codes = np.where(c.outcome[rows] == Outcome.OK, c.result[rows], c.value[rows])
     return [c.values.values[code] for code in codes[:MAX_VALUES].tolist()]

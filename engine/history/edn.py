@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from fractions import Fraction
 from typing import Any
 
-from engine.history.pairing import bad
+from engine.history.pairing import refuse_line
 
 TOKEN = re.compile(
     r"""[\ \t,]*+(?:
@@ -52,12 +52,12 @@ Text = str | Iterable[str]  # whole, or in pieces of whole lines
 
 
 def read(text: Text) -> Iterator[tuple[int, Any]]:
-    """The top-level values with their lines. Raises BadInput with the line."""
+    """Yields the top-level values of an EDN text with their lines. Raises BadInput with the line."""
     return _values(text, transparent="")
 
 
 def read_flat(text: Text) -> Iterator[tuple[int, Any]]:
-    """The same, with the values in vectors and lists, however nested, in the place of these."""
+    """Yields the values of an EDN text with their lines, unpacking vectors and lists however nested."""
     return _values(text, transparent="[(")
 
 
@@ -67,7 +67,7 @@ def _values(text: Text, transparent: str) -> Iterator[tuple[int, Any]]:
     for token in tokens:
         kind, token_text, line = token
         if kind == "skip":
-            _following(line, tokens)
+            _next_value(line, tokens)
         elif kind == "open" and token_text in transparent and len(opened) < sys.getrecursionlimit():
             opened.append(token)
         elif kind == "close" and opened:
@@ -75,7 +75,7 @@ def _values(text: Text, transparent: str) -> Iterator[tuple[int, Any]]:
         else:
             yield line, _value(token, tokens)
     if opened:
-        bad(opened[-1][2], f"{opened[-1][1]!r} is never closed")
+        refuse_line(opened[-1][2], f"{opened[-1][1]!r} is never closed")
 
 
 def _tokens(pieces: Iterable[str]) -> Iterator[Token]:
@@ -97,13 +97,13 @@ def _tokens(pieces: Iterable[str]) -> Iterator[Token]:
         if carried and len(rest) == len(text):
             break
     if rest:
-        bad(line, f"is not EDN at {rest[:20]!r}")
+        refuse_line(line, f"is not EDN at {rest[:20]!r}")
 
 
-def _following(line: int, tokens: Iterator[Token]) -> Any:
-    """The value after a tag or `#_`."""
+def _next_value(line: int, tokens: Iterator[Token]) -> Any:
+    """Reads the value after a tag or `#_`."""
     if (token := next(tokens, None)) is None:
-        bad(line, "ends in the middle of a value; a bracket is not closed")
+        refuse_line(line, "ends in the middle of a value; a bracket is not closed")
     return _value(token, tokens)
 
 
@@ -116,16 +116,16 @@ def _value(token: Token, tokens: Iterator[Token]) -> Any:
     if kind == "open":
         return _collection(token_text, line, tokens)
     if kind == "text":
-        return _unescaped(token_text) if "\\" in token_text else token_text
+        return _unescape(token_text) if "\\" in token_text else token_text
     if kind == "tag":
-        return _following(line, tokens)
+        return _next_value(line, tokens)
     if kind == "character":
         name = token_text[1:]
-        return CHARACTERS.get(name) or (_unescaped(token_text) if len(name) == 5 else name)
+        return CHARACTERS.get(name) or (_unescape(token_text) if len(name) == 5 else name)
     if kind == "skip":
-        _following(line, tokens)
-        return _following(line, tokens)
-    bad(line, f"{token_text!r} has no matching opening bracket")
+        _next_value(line, tokens)
+        return _next_value(line, tokens)
+    refuse_line(line, f"{token_text!r} has no matching opening bracket")
 
 
 def _collection(opened: str, line: int, tokens: Iterator[Token]) -> Any:
@@ -136,28 +136,28 @@ def _collection(opened: str, line: int, tokens: Iterator[Token]) -> Any:
             _check_bracket(opened, token)
             return items if opened != "{" else _mapping(items, line)
         if kind == "skip":
-            _following(line, tokens)
+            _next_value(line, tokens)
         else:
             items.append(_value(token, tokens))
-    bad(line, f"{opened!r} is never closed")
+    refuse_line(line, f"{opened!r} is never closed")
 
 
 def _check_bracket(opened: str, token: Token) -> None:
     _, closed, line = token
     if closed != CLOSES[opened]:
-        bad(line, f"{closed!r} closes {opened!r}")
+        refuse_line(line, f"{closed!r} closes {opened!r}")
 
 
 def _mapping(items: list[Any], line: int) -> dict[Any, Any]:
     if len(items) % 2:
-        bad(line, "a map has a key without a value")
+        refuse_line(line, "a map has a key without a value")
     keys = [item if not isinstance(item, list | dict) else repr(item) for item in items[::2]]
     return dict(zip(keys, items[1::2], strict=True))
 
 
 def _word(word: str, line: int) -> Any:
     if word == ":":
-        bad(line, "is not EDN: a colon without a name; is it JSON?")
+        refuse_line(line, "is not EDN: a colon without a name; is it JSON?")
     if word[0] == ":":
         return word[1:]
     if word in WORDS:
@@ -168,20 +168,20 @@ def _word(word: str, line: int) -> Any:
         try:
             return float(Fraction(word)) if "/" in word else float(word.rstrip("M"))
         except (ValueError, ArithmeticError):
-            bad(line, f"{word[:40]!r} is not a number")
+            refuse_line(line, f"{word[:40]!r} is not a number")
     return word
 
 
 def plain_text(value: Any) -> str:
-    """An error, which may be a list of several, as one text."""
+    """Returns an error, which may be a list of several, as one text."""
     return " ".join(map(plain_text, value)) if isinstance(value, list) else str(value)
 
 
-def _unescaped(text: str) -> str:
-    """Java writes a character beyond 16 bits as two escapes."""
-    return ESCAPE.sub(_escaped, text).encode("utf-16", "surrogatepass").decode("utf-16", "replace")
+def _unescape(text: str) -> str:
+    """Decodes the escapes in a text. Java writes a character beyond 16 bits as two escapes."""
+    return ESCAPE.sub(_decode_escape, text).encode("utf-16", "surrogatepass").decode("utf-16", "replace")
 
 
-def _escaped(match: "re.Match[str]") -> str:
+def _decode_escape(match: "re.Match[str]") -> str:
     name = match.group(1)
     return chr(int(name[1:], 16)) if len(name) == 5 else ESCAPES.get(name, name)

@@ -47,7 +47,7 @@ class Block:
 
 
 def numbers_of(array: Any) -> Numbers | None:
-    """The column of an Arrow array of int64."""
+    """Converts an Arrow array of int64 to a column, or None if it is all null."""
     if array.null_count == len(array):
         return None
     present = array.is_valid().to_numpy(zero_copy_only=False) if array.null_count else None
@@ -55,7 +55,7 @@ def numbers_of(array: Any) -> Numbers | None:
 
 
 def texts_of(array: Any) -> Texts | None:
-    """The column of an Arrow array of dictionary-encoded texts."""
+    """Converts an Arrow array of dictionary-encoded texts to a column, or None if it is all null."""
     if array.null_count == len(array):
         return None
     code = (array.indices.fill_null(-1) if array.null_count else array.indices).to_numpy()
@@ -63,7 +63,7 @@ def texts_of(array: Any) -> Texts | None:
 
 
 def one_chunk(column: Any) -> Any:
-    """A column of an Arrow table as a single Arrow array."""
+    """Returns a column of an Arrow table as a single Arrow array."""
     import pyarrow as pa
 
     array = column.combine_chunks()

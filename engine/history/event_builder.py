@@ -13,7 +13,7 @@ import numpy as np
 
 from engine.history.columns import NONE, Ints, Span, Table, is_transaction
 from engine.history.event_block import Block, Column, Numbers, Texts
-from engine.history.pairing import TYPES, Events, bad, is_constant
+from engine.history.pairing import TYPES, Events, is_constant, refuse_line
 
 FIELDS = ("index", "time", "process", "type", "f", "key", "value", "error", "version", "node")
 COLUMNS = ("line", *FIELDS)
@@ -43,7 +43,7 @@ class EventBuilder:
         self._uncoded: dict[int, Numbers] = {}  # parts of `value` that hold numbers instead of codes
 
     def take(self, lines: Sequence[int] | Ints, events: list[Any]) -> None:
-        """Raises BadInput for the first malformed event."""
+        """Adds events with their lines to the columns. Raises BadInput for the first malformed one."""
         start = self._count
         self._count += len(events)
         columns = _uniform_columns(events)
@@ -74,7 +74,7 @@ class EventBuilder:
             self.take([line for line, _ in batch], [event for _, event in batch])
 
     def take_block(self, line: int, block: Block) -> bool:
-        """Takes client events, one per line; False where they have to be checked one by one."""
+        """Adds a block of client events, one per line. Returns False if they must be checked one by one."""
         start = self._count
         count = block.count
         numbers = block.numbers
@@ -107,23 +107,23 @@ class EventBuilder:
     def _client_events(
         self, lines: Sequence[int] | Ints, events: list[Any], start: int
     ) -> tuple[list[int], list[dict[str, Any]]]:
-        """The lines and events of clients, checked one by one; `start` is the position of the first event."""
+        """Checks events one by one, and returns the lines and events of clients. `start` is the first's position."""
         client_lines = []
         client_events = []
-        spellings = [_plain(event) if isinstance(event, dict) else event for event in events]
+        spellings = [_normalize_event(event) if isinstance(event, dict) else event for event in events]
         if not start:
             maps = [event for event in spellings if isinstance(event, dict)]
             self._no_process = not any("process" in event for event in maps)
             self._no_calls = not any(event.get("type") == "invoke" for event in maps)
         for position, (line, event) in enumerate(zip(lines, spellings, strict=True), start):
             if not isinstance(event, dict):
-                bad(line, 'is not an event; one looks like {"type": "invoke", "f": "add", …}')
+                refuse_line(line, 'is not an event; one looks like {"type": "invoke", "f": "add", …}')
             if self._no_process:  # those of one client; answers alone may be of any
                 event.setdefault("process", position if self._no_calls else 0)
             if isinstance(event.get("process"), str):
                 if event["process"].startswith(NEMESIS):
                     continue
-                event["process"] = self._number(event["process"])
+                event["process"] = self._process_number(event["process"])
             if event.get("f") is None and is_transaction(event.get("value")):
                 event["f"] = "txn"
             event.setdefault("index", position)
@@ -132,8 +132,8 @@ class EventBuilder:
             client_events.append(event)
         return client_lines, client_events
 
-    def _number(self, process: str) -> int:
-        """The number of a process that has a name."""
+    def _process_number(self, process: str) -> int:
+        """Returns the number of a process that has a name."""
         if re.fullmatch(r"-?[0-9]{1,19}", process):
             return int(process)
         return self._processes.setdefault(process, FIRST_NAMED + len(self._processes))
@@ -142,7 +142,7 @@ class EventBuilder:
         self._parts[name].append(column)
 
     def _time(self, times: Sequence[int | None] | None, lines: Sequence[int] | Ints, index: Ints) -> Ints:
-        """The times; without any, the order of the events, which several may share a line."""
+        """Returns the events' times, or their order if none has one. Raises BadInput if only some have one."""
         timed = times is not None and times[0] is not None
         if self._timed is None:
             self._timed = timed
@@ -152,7 +152,7 @@ class EventBuilder:
         if not self._timed and len(absent) == len(lines):
             return index
         at = absent[0] if self._timed else min(set(range(len(lines))) - set(absent))
-        bad(lines[at], "time must be a whole number in every event, or absent in all of them")
+        refuse_line(lines[at], "time must be a whole number in every event, or absent in all of them")
 
     def _code_values(self) -> None:
         """Gives codes to the values that are still numbers: now that the range of all of them is known."""
@@ -164,7 +164,7 @@ class EventBuilder:
             ]
         )
         low = int(numbers.min())
-        span = Span.covering(low, int(numbers.max()), len(numbers))
+        span = Span.for_range(low, int(numbers.max()), len(numbers))
         if span is None:
             for at, column in self._uncoded.items():
                 parts[at] = _codes(column, self.values, len(column.numbers))
@@ -181,7 +181,7 @@ class EventBuilder:
     def events(self) -> Events:
         if self._uncoded:
             self._code_values()
-        columns: dict[str, Any] = {name: _joined(self._parts.pop(name)) for name in COLUMNS}
+        columns: dict[str, Any] = {name: _concatenate(self._parts.pop(name)) for name in COLUMNS}
         return Events(
             **columns,
             fs=self.fs,
@@ -193,11 +193,11 @@ class EventBuilder:
 
 
 def _constant(number: int, count: int) -> Ints:
-    """`count` times the same number, in the memory of one."""
+    """Returns `count` times the same number, in the memory of one."""
     return np.broadcast_to(np.int64(number), count)
 
 
-def _joined(parts: list[Ints]) -> Ints:
+def _concatenate(parts: list[Ints]) -> Ints:
     if parts and all(is_constant(part) and part[0] == parts[0][0] for part in parts):
         return _constant(int(parts[0][0]), sum(map(len, parts)))
     return np.concatenate([np.zeros(0, np.int64), *parts])
@@ -208,7 +208,7 @@ def _versions(versions: Sequence[int | None]) -> Ints:
 
 
 def _uniform_columns(events: list[Any]) -> dict[str, Any] | None:
-    """The fields of valid events that all have the same ones; None where events must be checked one by one."""
+    """Returns the fields of valid events that all have the same ones, or None if they need single checks."""
     try:
         if "process" not in events[0]:
             return None
@@ -244,8 +244,8 @@ def _uniform_columns(events: list[Any]) -> dict[str, Any] | None:
     return columns
 
 
-def _plain(event: dict[str, Any]) -> dict[str, Any]:
-    """An event with its names and times as they are written here: no colons, small letters, whole nanoseconds."""
+def _normalize_event(event: dict[str, Any]) -> dict[str, Any]:
+    """Returns an event without colons in its names, with a lowercase type, and its time in whole ns."""
     event = {name.lstrip(":"): value for name, value in event.items() if isinstance(name, str)}
     for name in ("type", "f", "process"):
         if isinstance(event.get(name), str):
@@ -269,38 +269,38 @@ def _plain(event: dict[str, Any]) -> dict[str, Any]:
     return event
 
 
-def flat(value: Any) -> list[Any]:
-    """The events in nested lists, in their order; an object with the whole test has them under one of LISTS."""
+def flatten_events(value: Any) -> list[Any]:
+    """Returns the events in nested lists in order. An object with a whole test has them under one of LISTS."""
     if isinstance(value, list):
-        return [event for part in value for event in flat(part)]
+        return [event for part in value for event in flatten_events(part)]
     if isinstance(value, dict) and "type" not in value:
         for name in LISTS:
             if isinstance(value.get(name), list):
-                return flat(value[name])
+                return flatten_events(value[name])
     return [value]
 
 
 def _check(line: int, event: dict[str, Any]) -> None:
     for name in ("index", "time", "process"):
         if type(event.get(name, 0 if name == "time" else None)) is not int:
-            bad(line, f"{name} must be a whole number, not {event.get(name)!r}")
+            refuse_line(line, f"{name} must be a whole number, not {event.get(name)!r}")
         if not -NUMBER_LIMIT < event.get(name, 0) < NUMBER_LIMIT:
-            bad(line, f"{name} is too large: {event[name]}")
+            refuse_line(line, f"{name} is too large: {event[name]}")
     if not isinstance(event.get("type"), str) or event["type"] not in TYPES:
-        bad(line, f"type must be invoke, ok, fail or info, not {event.get('type')!r}")
+        refuse_line(line, f"type must be invoke, ok, fail or info, not {event.get('type')!r}")
     version = event.get("version")
     if version is not None and (type(version) is not int or not 0 <= version < NUMBER_LIMIT):
-        bad(line, f"version must be a whole number that is not below 0, not {version!r}")
+        refuse_line(line, f"version must be a whole number that is not below 0, not {version!r}")
     if not isinstance(event.get("node"), str | None):
-        bad(line, f"node must be a name, not {event['node']!r}")
+        refuse_line(line, f"node must be a name, not {event['node']!r}")
     if not isinstance(event.get("f"), str):
-        bad(line, f"f must name the operation, not {event.get('f')!r}")
+        refuse_line(line, f"f must name the operation, not {event.get('f')!r}")
     if isinstance(event.get("key"), list | dict):
-        bad(line, "key must be a string or a number")
+        refuse_line(line, "key must be a string or a number")
 
 
 def _is_valid(block: Block) -> bool:
-    """Is every event complete, and every number in range?"""
+    """Returns whether every event of the block is complete, and every number in range."""
     types, f, version = block.texts["type"], block.texts["f"], block.numbers["version"]
     if types is None or f is None or block.numbers["process"] is None:
         return False
@@ -334,5 +334,5 @@ def _codes(column: Column | None, table: Table, count: int) -> Ints:
 
 
 def _as_int(value: Any) -> Any:
-    """1 for 1.0, because a table gives both the same code."""
+    """Turns 1.0 into 1, because a table gives both the same code."""
     return int(value) if isinstance(value, float) and value.is_integer() else value

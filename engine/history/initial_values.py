@@ -29,7 +29,7 @@ WORDS = {
 
 
 def find(history: History, words: Words) -> Values:
-    """A value that was read, or expected by a successful cas, though nobody wrote it and no change could have ended.
+    """Finds each key's initial value: one that was seen before any change ended, though no client wrote it.
 
     Keys whose answers tell of several such values are left out: the checker then names what is wrong with them.
     """
@@ -57,13 +57,13 @@ def find(history: History, words: Words) -> Values:
 
 
 def everywhere(history: History, value: Any) -> Values:
-    """The same value for every key."""
+    """Returns the same initial value for every key."""
     c = history.columns
     return dict.fromkeys(np.unique(c.key).tolist(), c.values.code(value))
 
 
 def with_initial(history: History, initial: Values, words: Words) -> History:
-    """The history after a write of these values (key code -> value code), which ended before all else."""
+    """Returns the history with writes of these values (key code -> value code) that ended before all else."""
     c = history.columns
     if not initial or not len(c):
         return history

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from engine.history import edn, source
-from engine.history.event_builder import EventBuilder, flat
-from engine.history.pairing import Events, bad
+from engine.history.event_builder import EventBuilder, flatten_events
+from engine.history.pairing import Events, refuse_line
 from engine.history.source import Data, Pieces
 
 FIELDS = ("index", "time", "process", "type", "f", "value", "key")
@@ -19,10 +19,12 @@ def read(data: Data | Pieces) -> Events:
 
 
 def _events(pieces: Pieces) -> Iterator[tuple[int, dict[str, Any]]]:
-    for line, value in edn.read_flat(map(source.decoded, pieces)):
-        for event in flat(value):
+    for line, value in edn.read_flat(map(source.decode_piece, pieces)):
+        for event in flatten_events(value):
             if not isinstance(event, dict):
-                bad(line, "is not an operation; one looks like {:type :invoke, :f :read, :process 0, …}")
+                refuse_line(
+                    line, "is not an operation; one looks like {:type :invoke, :f :read, :process 0, …}"
+                )
             yield line, _event(event)
 
 

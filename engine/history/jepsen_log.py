@@ -7,7 +7,7 @@ from typing import Any
 from engine.errors import BadInput
 from engine.history import edn, source
 from engine.history.event_builder import EventBuilder
-from engine.history.pairing import Events, bad
+from engine.history.pairing import Events, refuse_line
 from engine.history.source import Data, Pieces
 
 EVENT = re.compile(
@@ -16,19 +16,19 @@ EVENT = re.compile(
 
 
 def is_log(text: str) -> bool:
-    """Does one of the lines hold an event?"""
+    """Returns whether any line of the text holds an event of a Jepsen log."""
     return any(EVENT.search(line) for line in text.splitlines())
 
 
 def read(data: Data | Pieces) -> Events:
-    """Skips all other lines of a log. Raises BadInput with the line."""
+    """Reads the events of a Jepsen log, and skips all other lines. Raises BadInput with the line."""
     builder = EventBuilder()
     builder.take_all(_events(source.pieces(data)))
     return builder.events()
 
 
 def _events(pieces: Pieces) -> Iterator[tuple[int, dict[str, Any]]]:
-    lines = (text for piece in pieces for text in source.decoded(piece).removesuffix("\n").split("\n"))
+    lines = (text for piece in pieces for text in source.decode_piece(piece).removesuffix("\n").split("\n"))
     for line, text in enumerate(lines, 1):
         match = EVENT.search(text)
         if match is None or match["process"] == ":nemesis":
@@ -42,10 +42,10 @@ def _events(pieces: Pieces) -> Iterator[tuple[int, dict[str, Any]]]:
 
 
 def _values(text: str, type_: str, line: int) -> list[Any]:
-    """The value and the error. Only those of calls and answers must be legible."""
+    """Parses the value and the error of a line. Only those of calls and answers must be valid EDN."""
     try:
         return [value for _, value in edn.read(text)]
     except BadInput as error:
         if type_ in ("invoke", "ok"):
-            bad(line, f"has a value that is not EDN: {error.problems[0].message}")
+            refuse_line(line, f"has a value that is not EDN: {error.problems[0].message}")
         return []

@@ -13,11 +13,11 @@ import orjson
 
 from engine.history import source
 from engine.history.event_block import Block
-from engine.history.event_builder import EventBuilder, flat
+from engine.history.event_builder import EventBuilder, flatten_events
 from engine.history.jsonl_arrow import block, blocks
-from engine.history.pairing import Events, bad
+from engine.history.pairing import Events, refuse_line
 from engine.history.source import Data, Pieces
-from engine.runtime.garbage import paused
+from engine.runtime.garbage import pause_collector
 
 FIRST_LINE = 1 << 16  # bytes from which a first line that is no JSON counts as the start of one value
 CHUNK = 1 << 17  # bytes per call of orjson
@@ -26,25 +26,25 @@ MAX_UNFIT_BLOCKS = 3  # in a row, before the fast reader is given up
 
 
 def read(data: Data | Pieces) -> Events:
-    """Raises BadInput with the line. Skips an incomplete last line."""
+    """Reads the events of a JSON history, skipping an incomplete last line. Raises BadInput with the line."""
     builder = EventBuilder()
     pieces = source.pieces(data)
     start = list(islice(pieces, 3))
     pieces = chain(start, pieces)
     if _is_document(b"".join(start)):
-        return _document(builder, _joined(pieces))
+        return _document(builder, _join_pieces(pieces))
     incomplete: list[bytes] = []
-    pieces = _complete(pieces, incomplete)
-    with paused():
+    pieces = _complete_lines(pieces, incomplete)
+    with pause_collector():
         line = _take_blocks(builder, pieces) if sum(map(len, start)) > BLOCK else 1
         for piece in pieces:
             for chunk in _chunks(piece, CHUNK):
-                line = _take(builder, chunk, line)
+                line = _take_chunk(builder, chunk, line)
     return replace(builder.events(), skipped_line=line if incomplete else 0)
 
 
 def _is_document(data: bytes) -> bool:
-    """Is it one array or object with all events, as some tools export them, instead of an event per line?"""
+    """Returns whether the data is one array or object with all events, instead of one event per line."""
     first = line[1].rstrip() if (line := re.match(rb"\s*+(.+)", data)) else b""
     if first[:1] == b"[":
         return True
@@ -52,15 +52,17 @@ def _is_document(data: bytes) -> bool:
         event = orjson.loads(first)
     except orjson.JSONDecodeError:
         return first.endswith((b"{", b"[")) or len(first) >= FIRST_LINE
-    return isinstance(event, dict) and flat(event) != [event]
+    return isinstance(event, dict) and flatten_events(event) != [event]
 
 
-def _joined(pieces: Pieces) -> bytes:
+def _join_pieces(pieces: Pieces) -> bytes:
     parts = []
     for piece in pieces:
         parts.append(piece)
         if sum(map(len, parts)) > source.MAX_LINE:
-            bad(1, f"is one JSON value of more than {source.MAX_LINE / 1e6:g} MB. Write one event per line.")
+            refuse_line(
+                1, f"is one JSON value of more than {source.MAX_LINE / 1e6:g} MB. Write one event per line."
+            )
     return b"".join(parts)
 
 
@@ -69,14 +71,14 @@ def _document(builder: EventBuilder, data: bytes) -> Events:
         document = orjson.loads(data)
     except orjson.JSONDecodeError as error:
         line = data.rstrip().count(b"\n", 0, error.pos) + 1
-        bad(line, "is not JSON; a history is one array, or one event per line")
-    events = flat(document)
-    builder.take(_lines(data, len(events)), events)
+        refuse_line(line, "is not JSON; a history is one array, or one event per line")
+    events = flatten_events(document)
+    builder.take(_event_lines(data, len(events)), events)
     return builder.events()
 
 
-def _lines(data: bytes, count: int) -> Sequence[int]:
-    """The line of each of `count` events; 1 for all where they are nested."""
+def _event_lines(data: bytes, count: int) -> Sequence[int]:
+    """Returns the line of each of `count` events in a JSON array, or 1 for all if they are nested."""
     text = data.decode(errors="replace")
     decode = json.JSONDecoder().raw_decode
     position = text.find("[") + 1
@@ -95,12 +97,12 @@ def _lines(data: bytes, count: int) -> Sequence[int]:
 
 
 def lines(events: Iterable[dict[str, Any]]) -> Iterator[bytes]:
-    """The lines of an export, from which `read` makes the same history."""
+    """Returns the lines of an export, from which `read` makes the same history."""
     return (orjson.dumps(event) + b"\n" for event in events)
 
 
-def _complete(pieces: Pieces, incomplete: list[bytes]) -> Pieces:
-    """A last line without a line end counts if it is valid JSON, and else goes into `incomplete`."""
+def _complete_lines(pieces: Pieces, incomplete: list[bytes]) -> Pieces:
+    """Yields the pieces. A last line without an end counts if it is valid JSON, else goes into `incomplete`."""
     for piece in pieces:
         if piece.endswith(b"\n"):
             yield piece
@@ -114,7 +116,7 @@ def _complete(pieces: Pieces, incomplete: list[bytes]) -> Pieces:
 
 
 def _chunks(piece: bytes, size: int) -> Iterator[bytes]:
-    """Parts of about `size` bytes that hold complete lines, without the last line end."""
+    """Yields parts of about `size` bytes that hold complete lines, without the last line end."""
     start = 0
     while start < len(piece):
         stop = piece.find(b"\n", min(start + size, len(piece) - 1))
@@ -137,12 +139,12 @@ def _take_blocks(builder: EventBuilder, pieces: Pieces) -> int:
             line += count
             unfit = 0 if fit else unfit + 1
         else:  # read in advance
-            line = _take(builder, chunk, line)
+            line = _take_chunk(builder, chunk, line)
     return line
 
 
 def _take_block(builder: EventBuilder, chunk: bytes, line: int, events: Block | None) -> tuple[int, bool]:
-    """Gives the number of lines, and whether the fast reader took any.
+    """Adds a chunk's events, and returns its number of lines and whether the fast reader took any.
 
     Where it fails, each half is tried again, so that one unusual line makes only its surroundings slow.
     """
@@ -150,7 +152,7 @@ def _take_block(builder: EventBuilder, chunk: bytes, line: int, events: Block | 
         return events.count, True
     middle = chunk.find(b"\n", len(chunk) // 2)
     if len(chunk) <= CHUNK or middle < 0 or chunk.isspace():
-        return _take(builder, chunk, line) - line, False
+        return _take_chunk(builder, chunk, line) - line, False
     count = 0
     any_fit = False
     for half in (chunk[:middle], chunk[middle + 1 :]):
@@ -160,8 +162,8 @@ def _take_block(builder: EventBuilder, chunk: bytes, line: int, events: Block | 
     return count, any_fit
 
 
-def _take(builder: EventBuilder, chunk: bytes, line: int) -> int:
-    """Gives the number of the line after the chunk."""
+def _take_chunk(builder: EventBuilder, chunk: bytes, line: int) -> int:
+    """Parses a chunk with orjson, adds its events, and returns the number of the line after it."""
     size = chunk.count(b"\n") + 1
     if chunk.isspace():
         return line + size
@@ -185,6 +187,6 @@ def _one_by_one(chunk: bytes, line: int) -> tuple[list[int], list[Any]]:
         try:
             events.append(orjson.loads(text))
         except orjson.JSONDecodeError:
-            bad(number, "is not JSON; each line must hold one whole event")
+            refuse_line(number, "is not JSON; each line must hold one whole event")
         lines.append(number)
     return lines, events

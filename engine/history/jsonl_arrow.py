@@ -20,7 +20,7 @@ NEWLINE, OPENS, CLOSES = b"\n{}"
 
 
 def blocks(chunks: Iterable[bytes]) -> Iterator[tuple[bytes, Block | None]]:
-    """Each chunk of complete lines with its events; the chunks lack their last line end."""
+    """Yields each chunk of lines with its events, parsed in threads. The chunks lack their last line end."""
     with ThreadPoolExecutor() as pool:
         pending: deque[Any] = deque()
         for chunk in chunks:
@@ -36,7 +36,7 @@ def block(chunk: bytes) -> Block | None:
     import pyarrow as pa
     from pyarrow import json
 
-    count = _lines(chunk)
+    count = _count_plain_lines(chunk)
     sample = chunk[: 1 << 14].split(b"\n", SAMPLE_LINES)[:-1]
     kinds = _kinds(sample)
     if kinds is None or not count:
@@ -63,8 +63,8 @@ def _column(chunks: Any) -> Column | None:
     return numbers_of(array) if pa.types.is_integer(array.type) else texts_of(array.dictionary_encode())
 
 
-def _lines(chunk: bytes) -> int:
-    """The number of lines; 0 unless each begins with {, ends with }, and is ASCII without escapes.
+def _count_plain_lines(chunk: bytes) -> int:
+    """Counts the lines, or returns 0 unless each begins with {, ends with }, and is ASCII without escapes.
 
     If Arrow finds as many values as there are such lines, every line holds exactly one.
     """
@@ -78,7 +78,7 @@ def _lines(chunk: bytes) -> int:
 
 
 def _kinds(lines: Sequence[bytes]) -> dict[str, type] | None:
-    """Whether keys and values are texts or whole numbers; None where they are mixed or something else."""
+    """Returns the type of keys and of values, str or int, or None if they are mixed or something else."""
     try:
         events = [orjson.loads(line) for line in lines]
         types = {name: {type(event.get(name)) for event in events} - {type(None)} for name in EITHER}

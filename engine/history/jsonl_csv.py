@@ -53,7 +53,7 @@ class _Layout:
 
 
 def block(chunk: bytes, count: int, lines: Sequence[bytes], kinds: dict[str, type]) -> Block | None:
-    """The events of a chunk of `count` lines; None where they cannot be read as a table.
+    """Parses a chunk of `count` lines as CSV. Returns None if they can't be read as a table.
 
     `lines` is a sample of the lines, and `kinds` has the types of keys and values. The chunk must have no
     backslash, and each line must begin with { and end with }.
@@ -78,7 +78,7 @@ def block(chunk: bytes, count: int, lines: Sequence[bytes], kinds: dict[str, typ
         ]
     except (pa.ArrowInvalid, _Unfit):
         return None
-    return Block.of(count, {name: _merged(name, count, parts) for name in (*NUMBERS, *TEXTS, *EITHER)})
+    return Block.of(count, {name: _merge_column(name, count, parts) for name in (*NUMBERS, *TEXTS, *EITHER)})
 
 
 def _read(data: Any, layout: _Layout, count: int, number_fields: set[str]) -> Cells:
@@ -137,7 +137,7 @@ def _texts(cells: Any, prefix: str, end: str) -> Texts | None:
 
 
 def _by_layout(chunk: bytes, layouts: dict[int, _Layout]) -> Iterator[tuple[int, Ints, Any]]:
-    """For each layout its number of commas, the numbers of its lines, and the lines as a buffer.
+    """Yields for each layout its number of commas, the numbers of its lines, and the lines as a buffer.
 
     Raises _Unfit for a line with another number of commas.
     """
@@ -160,8 +160,8 @@ def _by_layout(chunk: bytes, layouts: dict[int, _Layout]) -> Iterator[tuple[int,
         raise _Unfit
 
 
-def _merged(name: str, count: int, parts: Sequence[tuple[Ints, Cells]]) -> Column | None:
-    """One column for the lines of all layouts."""
+def _merge_column(name: str, count: int, parts: Sequence[tuple[Ints, Cells]]) -> Column | None:
+    """Merges one field's columns from the lines of all layouts."""
     present = np.zeros(count, bool)
     numbers = np.zeros(count, np.int64)
     code = np.full(count, -1, np.int64)

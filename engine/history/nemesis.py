@@ -25,26 +25,26 @@ class Window(TypedDict):
 
 
 def windows(path: Path) -> list[Window]:
-    """One window per fault, from the first event that starts it to the last event that stops it."""
+    """Returns one window per fault, from the first event that starts it to the last that stops it."""
     faults: list[Window] = []
     for event in _events(path):
         f, time = event.get("f"), event.get("time")
         if not isinstance(f, str) or not isinstance(time, int):
             continue
         if _STOP.match(f):
-            _close(faults, _name(f), time)
-        elif _START.match(f) and len(faults) <= MAX_WINDOWS and not _is_open(faults, _name(f)):
-            faults.append({"name": _name(f), "start": time, "end": None, "told": f})
+            _close(faults, _fault_name(f), time)
+        elif _START.match(f) and len(faults) <= MAX_WINDOWS and not _is_open(faults, _fault_name(f)):
+            faults.append({"name": _fault_name(f), "start": time, "end": None, "told": f})
     return faults[:MAX_WINDOWS]
 
 
-def _name(f: str) -> str:
-    """`partition` for `start-partition` and `stop-partition`; empty for `start`."""
+def _fault_name(f: str) -> str:
+    """Returns `partition` for `start-partition` and `stop-partition`, and "" for `start`."""
     return re.sub(r"^[a-z]+[-_ ]?", "", f)
 
 
 def _is_open(faults: list[Window], name: str) -> bool:
-    """A nemesis writes two events per step, before and after it: the second does not start another fault."""
+    """Returns whether this fault is active. A nemesis writes two events per step, which start only one."""
     return any(fault["end"] is None and fault["name"] == name for fault in faults)
 
 
@@ -60,7 +60,7 @@ def _events(path: Path) -> Iterator[Json]:
         for line in piece.split(b"\n") if b"nemesis" in piece else ():
             if b"nemesis" not in line or len(line) > 1 << 16:
                 continue
-            event = _json(line) if b'"' in line[:12] else _edn(line)
+            event = _json(line) if b'"' in line[:12] else _parse_edn_event(line)
             if event and str(event.get("process", "")).lstrip(":") == "nemesis":
                 yield event
 
@@ -73,8 +73,8 @@ def _json(line: bytes) -> Json | None:
     return event if isinstance(event, dict) else None
 
 
-def _edn(line: bytes) -> Json | None:
-    """Only the f and the time: the other fields of a nemesis may have any shape."""
+def _parse_edn_event(line: bytes) -> Json | None:
+    """Reads only the f and the time of a nemesis event, whose other fields may have any shape."""
     f = re.search(rb":f\s+:([\w-]+)", line)
     time = re.search(rb":time\s+(\d+)", line)
     if not f or not time or not re.search(rb":process\s+:nemesis", line):

@@ -30,7 +30,7 @@ class OnlineChecker(ABC):
 
     @abstractmethod
     def end(self, op: Op, oldest: int) -> Finding | None:
-        """The violation that is certain now. Each operation that may still end ok began at `oldest` or later."""
+        """Returns the violation that is certain now, if any. All that may still end ok began at `oldest` or later."""
 
 
 class EventFeed:
@@ -53,7 +53,7 @@ class EventFeed:
         return findings
 
     def columns(self, c: Columns) -> list[Finding]:
-        """The violations of a whole history, as if its events came one by one."""
+        """Returns the violations of a whole history, as if its events came one by one."""
         findings: list[Finding] = []
         ops = History(columns=c).ops
         moments = [(op.invoked, 0, i) for i, op in enumerate(ops)]
@@ -70,7 +70,7 @@ class EventFeed:
         return [*findings, *self.close()]
 
     def close(self) -> list[Finding]:
-        """The last violations; to be called after the last event."""
+        """Returns the last violations. Call it after the last event."""
         return self._advance(NEVER)
 
     def _take(self, event: Json) -> list[Finding]:

@@ -29,7 +29,7 @@ class _Unfit(Exception):
 
 
 def contents(path: Path, choose: Choose, *, archives_only: bool = False) -> Iterator[bytes]:
-    """The unpacked file, or of an archive the member that `choose` names. Raises BadInput, if it can before the work."""
+    """Yields the unpacked file, or the archive member that `choose` names. Raises BadInput as early as it can."""
     with path.open("rb") as file:
         try:
             yield from _contents(file, choose, archives_only)
@@ -44,13 +44,13 @@ def _contents(file: io.BufferedReader, choose: Choose, archives_only: bool) -> I
     if packer := next((name for mark, name in UNREAD.items() if start.startswith(mark)), None):
         raise _Unfit(f"is packed with {packer}. Unpack it, or pack it with gzip.")
     if start.startswith(ZIP):
-        yield from _of_zip(file, choose)
+        yield from _read_zip(file, choose)
         return
     stream: Any = _Gzip(file) if start.startswith(GZIP) else file
     header = stream.read(TAR_HEADER)
     if header[257:263] in (b"ustar\0", b"ustar ") and b"\0" in header:
         stream.seek(0)
-        yield from _of_tar(stream, choose)
+        yield from _read_tar(stream, choose)
     elif not archives_only:
         yield header + stream.read(PIECE - TAR_HEADER)
         yield from _pieces(stream)
@@ -60,8 +60,8 @@ def _pieces(stream: IO[bytes]) -> Iterator[bytes]:
     return iter(partial(stream.read, PIECE), b"")
 
 
-def _of_zip(file: IO[bytes], choose: Choose) -> Iterator[bytes]:
-    """The size in the directory may lie, but zipfile never unpacks more than that of a deflated member."""
+def _read_zip(file: IO[bytes], choose: Choose) -> Iterator[bytes]:
+    """Yields the chosen member. Its stated size may lie, but zipfile never inflates more than that."""
     with zipfile.ZipFile(file) as archive:
         _check_count(len(archive.infolist()))
         if name := choose([name for name in archive.namelist() if not name.endswith("/")]):
@@ -73,7 +73,7 @@ def _of_zip(file: IO[bytes], choose: Choose) -> Iterator[bytes]:
                 yield from _pieces(stream)
 
 
-def _of_tar(stream: IO[bytes], choose: Choose) -> Iterator[bytes]:
+def _read_tar(stream: IO[bytes], choose: Choose) -> Iterator[bytes]:
     with tarfile.open(fileobj=stream, mode="r:") as archive:
         files = []
         for number, member in enumerate(archive, 1):

@@ -36,19 +36,19 @@ class Events:
     skipped_line: int = 0  # the last line of the file, if it is incomplete
 
 
-def bad(line: int, message: str) -> NoReturn:
+def refuse_line(line: int, message: str) -> NoReturn:
     raise BadInput([Problem("history", message, int(line))])
 
 
 def is_constant(column: Ints) -> bool:
-    """Is this one number, stored once for all rows?"""
+    """Returns whether the column is one number, stored once for all rows."""
     return len(column) > 0 and column.strides == (0,)
 
 
 def pair(events: Events) -> Columns:
-    """Raises BadInput for the first line at which a process does something impossible."""
+    """Pairs each invocation with its completion. Raises BadInput at the first impossible event."""
     order = np.argsort(events.process, kind="stable")
-    events = _renumbered(events, order)
+    events = _renumber_after_info(events, order)
     first = np.ones(len(order), bool)  # the first event of its process
     first[1:] = np.diff(events.process[order]) != 0
     _refuse_impossible(events, order, first)
@@ -62,8 +62,8 @@ def pair(events: Events) -> Columns:
     return _columns(events, invocation[by_call], completion[by_call])
 
 
-def _renumbered(events: Events, order: Ints) -> Events:
-    """A process that calls again after an info goes on under a new number, since that operation stays open."""
+def _renumber_after_info(events: Events, order: Ints) -> Events:
+    """Gives a new number to a process that calls again after an info, since that operation stays open."""
     process, kind = events.process[order], events.type[order]
     again = np.zeros(len(order), bool)
     again[1:] = (kind[1:] == INVOKE) & (kind[:-1] == Outcome.INFO) & (process[1:] == process[:-1])
@@ -79,7 +79,7 @@ def _renumbered(events: Events, order: Ints) -> Events:
 
 
 def _refuse_impossible(events: Events, order: Ints, first: Bools) -> None:
-    """A process invokes and completes in turn, stops after an info, and its times never decrease."""
+    """Raises BadInput unless each process invokes and completes in turn, in time order, and stops at an info."""
     process, kind, time = events.process[order], events.type[order], events.time[order]
     invoked = kind == INVOKE
     after_invoke = np.zeros(len(order), bool)
@@ -98,19 +98,21 @@ def _refuse_impossible(events: Events, order: Ints, first: Bools) -> None:
     line = int(events.line[order[at]])
     name = int(process[at])
     if after_info[at]:
-        bad(line, f"process {name} ends an operation after its info; one operation has one end")
+        refuse_line(line, f"process {name} ends an operation after its info; one operation has one end")
     if invoked_twice[at]:
-        bad(line, f"process {name} has an operation open already; end it with ok, fail or info first")
+        refuse_line(line, f"process {name} has an operation open already; end it with ok, fail or info first")
     if never_invoked[at]:
-        bad(line, f"process {name} ends an operation that it never began; its invoke is missing")
+        refuse_line(line, f"process {name} ends an operation that it never began; its invoke is missing")
     if other_f[at]:
         names = [events.fs.values[events.f[order[i]]] for i in (at - 1, at)]
-        bad(line, f"process {name} began {names[0]!r} and ends {names[1]!r}; both must have the same f")
-    bad(line, f"the time of process {name} runs backwards; times must be of one monotonic clock")
+        refuse_line(
+            line, f"process {name} began {names[0]!r} and ends {names[1]!r}; both must have the same f"
+        )
+    refuse_line(line, f"the time of process {name} runs backwards; times must be of one monotonic clock")
 
 
 def _columns(events: Events, invocation: Ints, completion: Ints) -> Columns:
-    """`invocation` and `completion` are positions in the events; -1 where an operation never completed."""
+    """Builds the operations' columns from the positions of their events. `completion` is -1 without one."""
     completed = completion >= 0
 
     def at_end(column: Ints, default: int) -> Ints:

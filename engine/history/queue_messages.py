@@ -23,12 +23,12 @@ class Messages:
 
     @property
     def missing(self) -> list[Op]:
-        """The acknowledged enqueues whose values never came out."""
+        """Returns the acknowledged enqueues whose values never came out."""
         return [op for value, op in self.acknowledged.items() if value not in self.deliveries]
 
     @property
     def lost(self) -> list[Op]:
-        """Those of `missing` that the last drain had to find; none if unanswered calls may have taken them all."""
+        """Returns the missing messages that the last drain had to find, unless unanswered calls may have them all."""
         if self.final is None or any(op.f == "drain" for op in self.unanswered):
             return []
         due = [op for op in self.missing if (op.completed or 0) <= self.final.invoked]
@@ -36,7 +36,7 @@ class Messages:
 
     @property
     def why_undecided(self) -> str:
-        """Why it is not known whether messages were lost; "" if it is."""
+        """Returns why it is not known whether messages were lost, or "" if it is known."""
         if self.lost or not self.missing:
             return ""
         if self.final is None:
@@ -47,32 +47,32 @@ class Messages:
 
 
 def messages(ops: list[Op]) -> Messages:
-    """`ops` are those of one queue, in the order of their calls."""
+    """Tallies what became of the messages of one queue. `ops` are in the order of their calls."""
     result = Messages()
     for op in ops:
         if op.f == "enqueue":
-            (result.failed if op.outcome is Outcome.FAIL else result.possible).add(_name(op.value))
+            (result.failed if op.outcome is Outcome.FAIL else result.possible).add(_hashable(op.value))
             if op.outcome is Outcome.OK:
-                result.acknowledged[_name(op.value)] = op
+                result.acknowledged[_hashable(op.value)] = op
         elif op.outcome is Outcome.INFO:
             result.unanswered.append(op)
         elif op.outcome is Outcome.OK:
             result.final = op if op.f == "drain" else result.final
-            for value in map(_name, taken_by(op)):
+            for value in map(_hashable, taken_by(op)):
                 result.deliveries[value] += 1
                 result.first_taken.setdefault(value, op)
     return result
 
 
 def taken_by(op: Op) -> list[Any]:
-    """The values that an answered dequeue or drain took out."""
+    """Returns the values that an answered dequeue or drain took out."""
     if op.f == "drain" and isinstance(op.result, list | tuple):
         return list(op.result)
     return [] if op.result is None else [op.result]
 
 
 def counts(history: History) -> dict[str, int | None]:
-    """The totals over all queues; `read_back` and `lost` are None where any of them is undecided."""
+    """Returns the totals over all queues. `read_back` and `lost` are None if any queue is undecided."""
     queues = [messages(ops) for ops in history.by_key().values()]
     totals = tally(history.columns, ("enqueue",))
     if not queues or any(queue.why_undecided for queue in queues):
@@ -81,5 +81,5 @@ def counts(history: History) -> dict[str, int | None]:
     return totals | {"read_back": read_back, "lost": lost}
 
 
-def _name(value: Any) -> Any:
+def _hashable(value: Any) -> Any:
     return repr(value) if isinstance(value, list | dict) else value

@@ -7,7 +7,7 @@ from engine.records.samples import Outcome
 
 
 def tally(c: Columns, changes: tuple[str, ...]) -> dict[str, int | None]:
-    """The number of changes by their outcome, without `read_back` and `lost`; `changes` has their `f`."""
+    """Counts the changes by their outcome, without `read_back` and `lost`. `changes` has their `f`."""
     outcomes = np.bincount(c.outcome[c.named(*changes)], minlength=3).tolist()
     return {
         "attempted": sum(outcomes),
@@ -20,7 +20,7 @@ def tally(c: Columns, changes: tuple[str, ...]) -> dict[str, int | None]:
 
 
 def counts(c: Columns, read: str, changes: tuple[str, ...]) -> dict[str, int | None]:
-    """`tally`, and `lost` if each register was read after its last acknowledged change.
+    """Counts the changes by outcome, and the lost ones if each register was read after its last change.
 
     An acknowledged change is lost where the last read gives the value of a change that had ended before the
     lost one began: with unique values nothing else can have brought that value back. `read_back` is the number
@@ -31,7 +31,7 @@ def counts(c: Columns, read: str, changes: tuple[str, ...]) -> dict[str, int | N
 
 
 def last_reads(c: Columns, read: str, changes: tuple[str, ...]) -> tuple[int | None, Ints | None]:
-    """The number of registers that were read at the end, and the rows of the lost changes; None where unknown."""
+    """Returns how many registers were read at the end, and the rows of lost changes. None means unknown."""
     written = np.flatnonzero(c.named(*changes) & (c.outcome != Outcome.FAIL))
     acknowledged = written[c.outcome[written] == Outcome.OK]
     reads = np.flatnonzero(c.named(read) & (c.outcome == Outcome.OK))
@@ -42,11 +42,11 @@ def last_reads(c: Columns, read: str, changes: tuple[str, ...]) -> tuple[int | N
     keys = np.unique(c.key[acknowledged])
     if not len(keys) or (last_read[keys] < 0).any() or (c.invoked[last_read[keys]] <= last_end[keys]).any():
         return None, None
-    return len(keys), _lost(c, written, acknowledged, last_read)
+    return len(keys), _lost_rows(c, written, acknowledged, last_read)
 
 
-def _lost(c: Columns, written: Ints, acknowledged: Ints, last_read: Ints) -> Ints | None:
-    """None where the values do not tell which change was read."""
+def _lost_rows(c: Columns, written: Ints, acknowledged: Ints, last_read: Ints) -> Ints | None:
+    """Returns the rows of the lost changes, or None if the values don't tell which change was read."""
     if c.named("append").any():
         return None  # the value after an append depends on the one before
     cas = c.named("cas")
@@ -73,7 +73,7 @@ def _lost(c: Columns, written: Ints, acknowledged: Ints, last_read: Ints) -> Int
 
 
 def written_values(c: Columns, write: Bools, cas: Bools) -> tuple[Ints, Ints]:
-    """By row the code of the value written, and of the value that a cas expects; -1 for other operations.
+    """Returns by row the code of the value written, and of the value that a cas expects, or else -1.
 
     `write` and `cas` are the rows of these operations. The values of a malformed cas are null.
     """

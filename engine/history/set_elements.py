@@ -46,21 +46,21 @@ class Missed:
 
 
 def elements(ops: list[Op]) -> Elements:
-    """`ops` are all operations on one set."""
+    """Tallies what became of each element, from all operations on one set."""
     result = Elements()
     adds = [op for op in ops if op.f in ("add", "write")]
-    result.attempted = {_name(op.value) for op in adds}
-    result.acknowledged = {_name(op.value): op for op in reversed(adds) if op.outcome is Outcome.OK}
-    unanswered = {_name(op.value) for op in adds if op.outcome is Outcome.INFO}
+    result.attempted = {_hashable(op.value) for op in adds}
+    result.acknowledged = {_hashable(op.value): op for op in reversed(adds) if op.outcome is Outcome.OK}
+    unanswered = {_hashable(op.value) for op in adds if op.outcome is Outcome.INFO}
     result.unknown = unanswered - result.acknowledged.keys()
     result.failed = result.attempted - result.acknowledged.keys() - result.unknown
     reads = [op for op in ops if op.f == "read" and op.outcome is Outcome.OK]
     if any(op.f == "write" for op in adds):
-        reads = [replace(op, result=list(result.attempted & {_name(op.result)})) for op in reads]
+        reads = [replace(op, result=list(result.attempted & {_hashable(op.result)})) for op in reads]
     reads = [op for op in reads if isinstance(op.result, list)]
     result.final = max((op for op in reads if not asked_range(op)), key=lambda op: op.invoked, default=None)
     if result.final:
-        _compare(result, result.final)
+        _compare_with_final_read(result, result.final)
         _find_missed(result, reads)
     return result
 
@@ -73,8 +73,8 @@ def asked_range(read: Op) -> range | None:
     return None
 
 
-def _compare(result: Elements, final: Op) -> None:
-    listed = [_name(value) for value in final.result]
+def _compare_with_final_read(result: Elements, final: Op) -> None:
+    listed = [_hashable(value) for value in final.result]
     result.values = set(listed)
     missing = [op for element, op in result.acknowledged.items() if element not in result.values]
     missing.sort(key=lambda op: op.index)
@@ -87,23 +87,23 @@ def _compare(result: Elements, final: Op) -> None:
 
 
 def _find_missed(result: Elements, reads: list[Op]) -> None:
-    """Goes through the reads by their starts. From its acknowledgement or first read on, an element must be there."""
+    """Finds the first read that lacks each element after it was acknowledged or first read."""
     added = {element: (op.completed or 0, op) for element, op in result.acknowledged.items()}
     seen: dict[Any, tuple[int, Op]] = {}  # the first read to end that had each element
     for op in sorted(reads, key=lambda op: op.completed or 0) if len(reads) > 1 else ():
-        for element in {_name(value) for value in op.result} & result.attempted:
+        for element in {_hashable(value) for value in op.result} & result.attempted:
             seen.setdefault(element, (op.completed or 0, op))
     known_since = [(time, element) for source in (added, seen) for element, (time, _) in source.items()]
     known_since.sort(key=lambda item: item[0])
     required: set[Any] = set()
-    reported: set[Any] = {_name(op.value) for op in result.lost}
+    reported: set[Any] = {_hashable(op.value) for op in result.lost}
     position = 0
     for op in sorted(reads, key=lambda op: op.invoked):
         while position < len(known_since) and known_since[position][0] < op.invoked:
             required.add(known_since[position][1])
             position += 1
         expected = required.intersection(part) if (part := asked_range(op)) else required
-        for element in sorted(expected - {_name(value) for value in op.result} - reported, key=repr):
+        for element in sorted(expected - {_hashable(value) for value in op.result} - reported, key=repr):
             reported.add(element)
             was_read = element in seen and seen[element][0] < op.invoked
             kind = "vanished" if element not in result.values else "resurrected" if was_read else "stale"
@@ -111,7 +111,7 @@ def _find_missed(result: Elements, reads: list[Op]) -> None:
 
 
 def counts(history: History) -> dict[str, int | None]:
-    """The totals over all sets; `read_back` and `lost` are None unless each set has a read.
+    """Returns the totals over all sets. `read_back` and `lost` are None unless each set has a read.
 
     So they are where nothing is known to be lost, but elements were acknowledged after the last read.
     """
@@ -132,5 +132,5 @@ def counts(history: History) -> dict[str, int | None]:
     return totals
 
 
-def _name(value: Any) -> Any:
+def _hashable(value: Any) -> Any:
     return repr(value) if isinstance(value, list | dict) else value

@@ -27,16 +27,16 @@ FIRST_OPERATION = re.compile(rb"\s:(?:invoke|ok)\s")
 
 
 def pieces(source: Path | Data | Pieces) -> Pieces:
-    """The text of a history, of which only a piece is in memory. Raises BadInput without one, and past a limit."""
+    """Yields the text of a history a piece at a time. Raises BadInput if there is none, or past a limit."""
     if isinstance(source, Path):
-        path = _file(source)
-        return _whole_lines(_as_utf8(packed.contents(path, partial(_chosen, path))))
+        path = _history_file(source)
+        return _whole_lines(_as_utf8(packed.contents(path, partial(_choose_history, path))))
     if isinstance(source, bytes | mmap):
         return _whole_lines(source[at : at + packed.PIECE] for at in range(0, len(source), packed.PIECE))
     return source
 
 
-def decoded(piece: bytes) -> str:
+def decode_piece(piece: bytes) -> str:
     """Writes bytes that are not UTF-8 as escapes, so that different values stay different."""
     return piece.decode(errors="backslashreplace")
 
@@ -71,15 +71,15 @@ def _whole_lines(blocks: Iterable[bytes]) -> Pieces:
 
 
 def model_value(path: Path) -> tuple[Any] | None:
-    """The value that the register of a Jepsen test had at first, by the model in its log; None where none tells."""
-    log = _log(_file(path))
+    """Returns a Jepsen register's first value in a tuple, by the model in its log, or None if none tells."""
+    log = _log(_history_file(path))
     first = FIRST_OPERATION.search(log)  # the results behind it show the model in its last states
     model = MODEL.search(log, 0, first.start() if first else len(log))
-    return next(((value,) for _, value in edn.read(decoded(model[1]))), None) if model else None
+    return next(((value,) for _, value in edn.read(decode_piece(model[1]))), None) if model else None
 
 
 def _log(path: Path) -> bytes:
-    """The start of the log beside a history, or with it in an archive; empty where there is none."""
+    """Returns the start of the log beside a history or in its archive, or nothing if there is none."""
     if path.name in NAMES and (path.parent / LOG).is_file():
         with (path.parent / LOG).open("rb") as text:
             return text.read(LOG_START)
@@ -92,15 +92,15 @@ def _log(path: Path) -> bytes:
     return next(packed.contents(path, log_among, archives_only=True), b"")[:LOG_START]
 
 
-def _file(path: Path) -> Path:
-    """The file itself, or the history in a folder."""
+def _history_file(path: Path) -> Path:
+    """Returns the path itself, or the history in it if it is a folder."""
     if not path.is_dir():
         return path
-    return path / _chosen(path, [file.relative_to(path).as_posix() for file in path.rglob("*")])
+    return path / _choose_history(path, [file.relative_to(path).as_posix() for file in path.rglob("*")])
 
 
-def _chosen(path: Path, names: Sequence[str]) -> str:
-    """The history among the files of a folder or archive."""
+def _choose_history(path: Path, names: Sequence[str]) -> str:
+    """Returns the name of the history among the files of a folder or archive."""
     for wanted in NAMES:
         same = sorted(name for name in names if PurePosixPath(name).name == wanted)
         if len(same) > 1:

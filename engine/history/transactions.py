@@ -24,28 +24,28 @@ class Micro(NamedTuple):
     value: Any
 
 
-def micros(op: Op, writes: str) -> list[Micro]:
-    """The steps of a transaction; `writes` is their `f` for a write. Raises BadInput naming the operation."""
+def parse_steps(op: Op, writes: str) -> list[Micro]:
+    """Returns a transaction's steps. `writes` is the `f` of a write. Raises BadInput naming the operation."""
     steps = op.result if op.outcome is Outcome.OK else op.value
     if not isinstance(steps, list | tuple):
-        _bad(op, f"a transaction is a list of steps, not {steps!r}")
-    return [_micro(op, step, writes) for step in steps]
+        _refuse(op, f"a transaction is a list of steps, not {steps!r}")
+    return [_parse_step(op, step, writes) for step in steps]
 
 
-def _micro(op: Op, step: Any, writes: str) -> Micro:
+def _parse_step(op: Op, step: Any, writes: str) -> Micro:
     if not isinstance(step, list | tuple) or len(step) != 3 or step[0] not in ("r", writes):
-        _bad(op, f'a step is ["r", key, value] or ["{writes}", key, value], not {step!r}')
+        _refuse(op, f'a step is ["r", key, value] or ["{writes}", key, value], not {step!r}')
     f, key, value = step
     if isinstance(key, list | dict):
-        _bad(op, f"the key of a step must be a string or a number, not {key!r}")
+        _refuse(op, f"the key of a step must be a string or a number, not {key!r}")
     if f == "r" and writes == "append" and not isinstance(value, list | tuple | None):
-        _bad(op, f"what was read of {key!r} must be a list, not {value!r}")
+        _refuse(op, f"what was read of {key!r} must be a list, not {value!r}")
     if f == "r" and writes != "append" and isinstance(value, list | dict | tuple):
-        _bad(op, f"what was read of {key!r} must be a string or a number, not {value!r}")
+        _refuse(op, f"what was read of {key!r} must be a string or a number, not {value!r}")
     if f != "r" and isinstance(value, list | dict):
-        _bad(op, f"what is written must be a string or a number, not {value!r}")
+        _refuse(op, f"what is written must be a string or a number, not {value!r}")
     return Micro(f, key, value)
 
 
-def _bad(op: Op, message: str) -> None:
+def _refuse(op: Op, message: str) -> None:
     raise BadInput([Problem(f"operation {op.index}", message)])

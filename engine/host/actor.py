@@ -42,7 +42,7 @@ def start(mark: str) -> None:
     child = _wake(mark) or _launch(mark)
     assert child.stdout
     with child.stdout as output:
-        message = _read(output, 65536)
+        message = _read_message(output, 65536)
     if not message.startswith(READY):
         unexplained = f"The fault did not begin. See {LOG} in chaosboard's state directory."
         raise EngineError(message.decode(errors="replace").strip() or unexplained)
@@ -69,7 +69,7 @@ def dismiss(mark: str) -> None:
 def _wake(mark: str) -> "subprocess.Popen[bytes] | None":
     """Tells the actor that stands by to begin. Returns None if there is none, or if it has ended."""
     child = _standing_by.get(mark)
-    if child and child.stdin and child.stdout and _read(child.stdout, len(LOADED)) == LOADED:
+    if child and child.stdin and child.stdout and _read_message(child.stdout, len(LOADED)) == LOADED:
         with contextlib.suppress(BrokenPipeError), child.stdin as orders:
             os.write(orders.fileno(), b"\n")
             return _standing_by.pop(mark, None)
@@ -92,7 +92,7 @@ def _launch(mark: str, *kind: str) -> "subprocess.Popen[bytes]":
         )
 
 
-def _read(output: IO[bytes], most: int) -> bytes:
+def _read_message(output: IO[bytes], most: int) -> bytes:
     """Returns the actor's next message, or nothing if it has ended or is silent for START_TIMEOUT."""
     ready, _, _ = select.select([output], [], [], START_TIMEOUT)
     return os.read(output.fileno(), most) if ready else b""
@@ -101,28 +101,28 @@ def _read(output: IO[bytes], most: int) -> bytes:
 def end(mark: str) -> None:
     """Kills every process of the actor `mark`; returns when they are gone. Idempotent."""
     until = time.monotonic() + KILL_TIMEOUT
-    while (pids := _processes(mark)) and time.monotonic() < until:
+    while (pids := _find_pids(mark)) and time.monotonic() < until:
         for pid in pids:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
         time.sleep(0.005)
 
 
-def left(mark: str) -> list[str]:
-    """The processes of the actor `mark` that still run, in words."""
-    return [f"pid {pid}" for pid in _processes(mark)]
+def describe_processes(mark: str) -> list[str]:
+    """Returns a label such as `pid 12` for each process of the actor `mark` that still runs."""
+    return [f"pid {pid}" for pid in _find_pids(mark)]
 
 
-def running(mark: str) -> list[psutil.Process]:
-    """The processes of the actor `mark`."""
+def find_processes(mark: str) -> list[psutil.Process]:
+    """Returns the running processes of the actor `mark`."""
     found = []
-    for pid in _processes(mark):
+    for pid in _find_pids(mark):
         with contextlib.suppress(psutil.NoSuchProcess):
             found.append(psutil.Process(pid))
     return found
 
 
-def _processes(mark: str) -> list[int]:
+def _find_pids(mark: str) -> list[int]:
     wanted = f"{MARK}={mark}".encode()
     pids = []
     for pid in psutil.pids():
@@ -143,7 +143,7 @@ def _environ(pid: int) -> list[bytes]:
 
 
 def spawn(argv: Sequence[str]) -> "subprocess.Popen[bytes]":
-    """A child of the actor that the kernel ends when the actor ends, however it ends."""
+    """Starts a child process that the kernel kills when the actor ends, however it ends."""
     libc = ctypes.CDLL(None, use_errno=True)
     parent = os.getpid()
 
@@ -162,14 +162,14 @@ def spawn(argv: Sequence[str]) -> "subprocess.Popen[bytes]":
     )
 
 
-def first_to_go(pid: int | None = None) -> None:
+def prefer_for_oom_kill(pid: int | None = None) -> None:
     """Makes the kernel end a process, by default this one, and its children before any other where memory runs out."""
     with contextlib.suppress(OSError):
         Path(f"/proc/{pid or 'self'}/oom_score_adj").write_text("1000")
 
 
 def acting() -> None:
-    """Tells the process that started the actor that it has begun: called by `Fault.act`, once."""
+    """Tells the process that started this actor that the fault has begun. `Fault.act` calls it once."""
     with contextlib.suppress(OSError):
         os.write(1, READY)
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)

@@ -70,7 +70,7 @@ class CommandLine:
 
     @property
     def program(self) -> str:
-        """Its name for people. Arguments are left out of events and results, since they may hold secrets."""
+        """Returns the program's name for display. Arguments are left out, since they may hold secrets."""
         return shlex.quote(Path(self.command[0]).name)
 
     def why_not_start(self) -> str:
@@ -82,7 +82,9 @@ class CommandLine:
         return ""
 
     def start(self, variables: Mapping[str, str], output: IO[bytes] | None = None) -> "Running":
-        """Starts it with these further variables. With a file for its `output`, `lines` are its errors. Raises Refused."""
+        """Starts the command with these extra variables. If `output` is a file, `lines` has only the errors. Raises
+        Refused.
+        """
         if why := self.why_not_start():
             raise Refused(why)
         own = {name: credentials.reveal(value) for name, value in self.env.items()}
@@ -97,12 +99,12 @@ class CommandLine:
 
 
 def variables_of(node: Node) -> dict[str, str]:
-    """What a command is told of a node."""
+    """Returns the environment variables that tell a command which node it is for."""
     return {"CHAOSBOARD_NODE": node.name, "CHAOSBOARD_ADDRESS": node.address}
 
 
-def _hear_interrupts() -> None:
-    """A shell starts a background job with SIGINT ignored, which a command would inherit from chaosboard."""
+def _reset_sigint() -> None:
+    """Restores the default action of SIGINT, which a command would inherit as ignored if chaosboard is a background job."""
     signal.signal(signal.SIGINT, signal.SIG_DFL)
 
 
@@ -137,7 +139,7 @@ class Running:
                 cwd=cwd or None,
                 env=environ,
                 process_group=self._guard.pid,
-                preexec_fn=_hear_interrupts if signal.getsignal(signal.SIGINT) == signal.SIG_IGN else None,
+                preexec_fn=_reset_sigint if signal.getsignal(signal.SIGINT) == signal.SIG_IGN else None,
             )
         except OSError:
             self._guard.communicate()
@@ -145,10 +147,10 @@ class Running:
         if os.getpriority(os.PRIO_PROCESS, 0) < 0:  # the prober's priority would starve the service
             with contextlib.suppress(OSError):
                 os.setpriority(os.PRIO_PGRP, self._guard.pid, 0)
-        self._reader = threading.Thread(target=self._read, name="command", daemon=True)
+        self._reader = threading.Thread(target=self._collect_output, name="command", daemon=True)
         self._reader.start()
 
-    def _read(self) -> None:
+    def _collect_output(self) -> None:
         pipe = self._process.stdout or self._process.stderr
         assert pipe
         with pipe:
@@ -162,13 +164,13 @@ class Running:
         return None
 
     def send(self, number: signal.Signals) -> None:
-        """Signals all its processes."""
+        """Sends a signal to the command's whole process group."""
         if self._guard.returncode is None:  # until the guard is reaped, no other group has its number
             with contextlib.suppress(ProcessLookupError, PermissionError):
                 os.killpg(self._guard.pid, number)
 
     def close(self) -> None:
-        """Kills what is left of it."""
+        """Kills the command's remaining processes, and waits for the rest of its output."""
         self.send(signal.SIGKILL)
         self._process.kill()  # it may have left the group
         if self._guard.returncode is None:
@@ -178,7 +180,7 @@ class Running:
         self._has_waited_for_output = True
 
     def lines(self) -> list[str]:
-        """The end of its output and errors as a terminal would show it, without secrets."""
+        """Returns the last lines of the command's output as a terminal would show them, without secrets."""
         if self._process.returncode is not None and not self._has_waited_for_output:
             self._reader.join(READ_TIMEOUT)  # its last lines may still be in the pipe
             self._has_waited_for_output = True
@@ -192,6 +194,6 @@ class Running:
         return [printable(line.rstrip().rpartition("\r")[2]) for line in lines]
 
 
-def ending(status: int) -> str:
-    """`exit status 99`, `signal 9`."""
+def describe_exit(status: int) -> str:
+    """Returns a text such as `exit status 99`, or `signal 9` for a negative status."""
     return f"exit status {status}" if status >= 0 else f"signal {-status}"

@@ -14,7 +14,7 @@ POLL_INTERVAL = 0.02  # seconds
 
 
 def wait(file: IO[str], timeout: float) -> bool:
-    """Whether this process got the lock on `file` within `timeout` seconds.
+    """Takes the lock on `file`, and returns whether that succeeded within `timeout` seconds.
 
     It gives up at once where the holder cannot release the lock or has no business with it: it is stopped, or belongs to
     another user.
@@ -24,7 +24,7 @@ def wait(file: IO[str], timeout: float) -> bool:
         with suppress(BlockingIOError):
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
             return True
-        if time.monotonic() > end or any(_hopeless(pid) for pid in holders(file)):
+        if time.monotonic() > end or any(_is_foreign_or_stopped(pid) for pid in holders(file)):
             return False
         time.sleep(POLL_INTERVAL)
 
@@ -39,14 +39,14 @@ def holders(file: IO[str]) -> list[int]:
     return []
 
 
-def stopped(pid: int) -> bool:
+def is_stopped(pid: int) -> bool:
     """Whether the process is frozen by a signal, as by SIGSTOP."""
     with suppress(EngineError):
         return status(identity(pid)) == "stopped"
     return False
 
 
-def _hopeless(pid: int) -> bool:
+def _is_foreign_or_stopped(pid: int) -> bool:
     with suppress(OSError):
-        return os.stat(f"/proc/{pid}").st_uid not in (0, os.geteuid()) or stopped(pid)
+        return os.stat(f"/proc/{pid}").st_uid not in (0, os.geteuid()) or is_stopped(pid)
     return False

@@ -31,7 +31,7 @@ def launch(
     withheld = {PART} if PART in extra else {PART, *SECRETS}
     environ = {k: v for k, v in os.environ.items() if k not in withheld}
     environ |= {OWNER: str(state), **extra}
-    with _opened(log) as output:
+    with _open_log(log) as output:
         process = subprocess.Popen(
             argv,
             cwd=cwd,
@@ -46,24 +46,24 @@ def launch(
     return process
 
 
-def _opened(log: Path | None) -> AbstractContextManager[IO[bytes] | None]:
+def _open_log(log: Path | None) -> AbstractContextManager[IO[bytes] | None]:
     if log is None:
         return nullcontext()
     log.parent.mkdir(parents=True, exist_ok=True)
     return log.open("ab")
 
 
-def marked(state: Path) -> list[psutil.Process]:
+def find_processes(state: Path) -> list[psutil.Process]:
     """The living processes that carry the mark of this state directory, but not this one."""
     processes = []
     for process in psutil.process_iter():
         with suppress(psutil.Error):
             if process.pid != os.getpid() and process.environ().get(OWNER) == str(state):
                 processes.append(process)
-    return [process for process in processes if alive(process)]
+    return [process for process in processes if is_alive(process)]
 
 
-def alive(process: psutil.Process) -> bool:
+def is_alive(process: psutil.Process) -> bool:
     with suppress(psutil.Error):
         return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
     return False
@@ -71,7 +71,7 @@ def alive(process: psutil.Process) -> bool:
 
 def stop(processes: Iterable[psutil.Process], grace: float = 2.0) -> list[psutil.Process]:
     """Sends SIGTERM, waits up to `grace` seconds, then kills; returns the processes that are still there."""
-    processes = [p for p in processes if alive(p)]
+    processes = [p for p in processes if is_alive(p)]
     for process in processes:
         _send(process, signal.SIGTERM)
         _send(process, signal.SIGCONT)  # a paused process answers nothing until it is continued
@@ -79,7 +79,7 @@ def stop(processes: Iterable[psutil.Process], grace: float = 2.0) -> list[psutil
     for process in left:
         _send(process, signal.SIGKILL)
     _gone, left = psutil.wait_procs(left, timeout=5)
-    return [p for p in left if alive(p)]
+    return [p for p in left if is_alive(p)]
 
 
 def stop_all(find: Callable[[], Iterable[psutil.Process]], grace: float) -> None:

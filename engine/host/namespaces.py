@@ -16,12 +16,12 @@ OWN_NETWORK = "/proc/thread-self/ns/net"
 
 def setns(descriptor: int, kind: int) -> None:
     """Moves this thread into the namespace of a descriptor; raises OSError."""
-    _call("setns", descriptor, kind)
+    _call_libc("setns", descriptor, kind)
 
 
 def unshare(kinds: int) -> None:
     """Moves this thread into new namespaces of these kinds; raises OSError."""
-    _call("unshare", kinds)
+    _call_libc("unshare", kinds)
 
 
 def enter_network(path: str) -> None:
@@ -35,7 +35,9 @@ def enter_network(path: str) -> None:
 
 
 def in_thread(work: Callable[[], T]) -> T:
-    """What `work` returns or raises in a thread of its own, which may enter namespaces: this one stays where it is."""
+    """Runs `work` in a new thread and returns its result or raises its error. `work` may so enter namespaces without
+    moving the caller.
+    """
     results: list[T] = []
     errors: list[Exception] = []
 
@@ -53,7 +55,7 @@ def in_thread(work: Callable[[], T]) -> T:
     return results[0]
 
 
-def _call(name: str, *arguments: int) -> None:
+def _call_libc(name: str, *arguments: int) -> None:
     if getattr(ctypes.CDLL(None, use_errno=True), name)(*arguments) != 0:
         code = ctypes.get_errno()
         raise OSError(code, os.strerror(code))

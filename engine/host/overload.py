@@ -27,7 +27,7 @@ class Overload:
 
 
 class _Counters(NamedTuple):
-    """All in ns."""
+    """The monotonic time, and how long chaosboard has waited for a processor and was throttled, all in ns."""
 
     now: int
     waited: int
@@ -35,13 +35,15 @@ class _Counters(NamedTuple):
 
 
 class Gauge:
-    """Use it in one thread. The load average of the kernel lags by a minute, so this counts runnable threads."""
+    """Detects overload, for use in one thread. It counts runnable threads, since the kernel's load average lags by a
+    minute.
+    """
 
     def __init__(self) -> None:
         self._limit = _max_load()
         self._group: Path | None = None
         with suppress(EngineError):
-            self._group = hierarchies.place(os.getpid(), "cpu")
+            self._group = hierarchies.group_directory(os.getpid(), "cpu")
         self._before = self._counters()
         self._loads: list[int] = []
 
@@ -83,7 +85,7 @@ def runnable() -> int:
 
 
 def runnable_in(pids: Iterable[int]) -> int:
-    """The same for the threads of these processes."""
+    """Returns how many threads of these processes run or wait for a processor now."""
     count = 0
     for pid in pids:
         with suppress(OSError):  # it has ended
@@ -100,7 +102,7 @@ def _fields(file: Path) -> list[str]:
 
 
 def _max_load() -> float | None:
-    """None turns the gauge off."""
+    """Returns the configured limit of runnable threads per core, or None if the check is off."""
     value = os.environ.get(SETTING, "").strip() or str(MAX_LOAD)
     if value == "off":
         return None

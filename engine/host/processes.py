@@ -96,7 +96,7 @@ def is_frozen(pid: int) -> bool:
     return False
 
 
-def dying(process: Identity) -> bool:
+def is_dying(process: Identity) -> bool:
     """Whether a process still exists although SIGKILL is pending for it (proc_pid_status(5))."""
     if status(process) == "gone" or sys.platform != "linux":
         return False
@@ -122,7 +122,7 @@ def wait_for_exec(process: psutil.Process) -> bool:
 
 
 def describe(pid: int) -> str:
-    """`pid 4711, etcd --name n1`, cut to 80 characters and without passwords."""
+    """Returns a label such as `pid 4711, etcd --name n1`, cut to 80 characters and without passwords."""
     try:
         line = " ".join(psutil.Process(pid).cmdline()) or psutil.Process(pid).name()
     except psutil.Error:
@@ -134,7 +134,7 @@ def describe(pid: int) -> str:
 
 
 def short(pid: int) -> str:
-    """`pid 4711 (etcd)`."""
+    """Returns a label such as `pid 4711 (etcd)`."""
     try:
         return f"pid {pid} ({whole_name(psutil.Process(pid))})"
     except psutil.Error:
@@ -158,7 +158,7 @@ def tree(pid: int) -> list[Identity]:
     return family
 
 
-def grown(family: list[Identity]) -> list[Identity]:
+def current_family(family: list[Identity]) -> list[Identity]:
     """The living processes of a captured family, with all descendants that they have now."""
     living: dict[int, Identity] = {}
     for process in family:
@@ -211,7 +211,7 @@ def listeners(port: int, *, anew: bool = False) -> set[int]:
         return set(holders().get(port, ()))
     with _lock:
         kept = not anew and time.monotonic() - _known[0] < LISTENERS_TTL
-        if kept and (pids := _living(_known[1].get(port, set()))):
+        if kept and (pids := _living_pids(_known[1].get(port, set()))):
             return pids
         _known = time.monotonic(), listeners_by_port()
         return set(_known[1].get(port, set()))
@@ -219,11 +219,11 @@ def listeners(port: int, *, anew: bool = False) -> set[int]:
 
 @host_snapshot.once
 def holders() -> dict[int, set[int]]:
-    """As `listeners_by_port`, but read only once in a snapshot."""
+    """Returns the pids that listen on each TCP port, read only once during a snapshot of the host."""
     return listeners_by_port()
 
 
-def _living(pids: set[int]) -> set[int]:
+def _living_pids(pids: set[int]) -> set[int]:
     living = set()
     for pid in pids:
         with contextlib.suppress(psutil.Error):
@@ -252,7 +252,7 @@ def listeners_by_port() -> dict[int, set[int]]:
 
 
 def holder(port: int) -> int | None:
-    """The pid that listens on `port`; of a family, its eldest."""
+    """Returns the pid that listens on `port`, or None. Of a parent and its children, it is the parent."""
     pids = listeners(port)
     for pid in sorted(pids):
         if not any(ancestor in pids for ancestor in ancestors(pid)):
@@ -277,7 +277,9 @@ def main_process(pid: int) -> int:
 
 
 def ancestors(pid: int) -> list[int]:
-    """The nearest first. On Linux without psutil, which is slow for those that ask about every new process."""
+    """Returns the pids above `pid`, its parent first. On Linux it avoids psutil, which is too slow to ask about every new
+    process.
+    """
     above: list[int] = []
     with contextlib.suppress(FileNotFoundError, ProcessLookupError, PermissionError, psutil.NoSuchProcess):
         if sys.platform != "linux":
@@ -295,7 +297,7 @@ def _parent(pid: int) -> int:
         return int(stat.read(4096).rpartition(b")")[2].split()[1])
 
 
-def matching(text: str) -> list[int]:
+def find_by_command_line(text: str) -> list[int]:
     """The pids whose command line contains `text`, but neither this process nor its ancestors."""
     own = {os.getpid(), *ancestors(os.getpid())}
     pids = []
@@ -333,7 +335,7 @@ def is_local(host: str) -> bool:
 
 
 def is_this_host(host: str) -> bool:
-    """As `is_local`, and also for a name whose addresses are all local. It may wait for a name server."""
+    """Returns whether `host` is a local address, or a name with only local addresses. It may wait for a name server."""
     return is_local(host) or _resolves_here(host, int(time.monotonic() / NAME_LIFETIME))
 
 
@@ -415,7 +417,7 @@ def send(process: Identity, signal_number: signal.Signals) -> None:
 
 
 def whole_name(process: psutil.Process) -> str:
-    """The kernel keeps 15 bytes of a name. The rest of a script's name stands after its interpreter."""
+    """Returns the process's name, completed from its command line if the kernel has cut it at 15 bytes."""
     name = process.name()
     if len(os.fsencode(name)) != 15:
         return name

@@ -30,7 +30,7 @@ def memory_available(*, whole_host: bool = False) -> int:
     return available if left is None else min(available, left)
 
 
-def memory_kept() -> int:
+def memory_reserve() -> int:
     """The bytes of memory that always remain available: a tenth, at least 256 MiB."""
     return max(int(psutil.virtual_memory().total * MEMORY_SHARE), MIN_MEMORY)
 
@@ -47,10 +47,10 @@ def container_spare(groups: Sequence[str]) -> float:
 def refuse_memory(size: float, taken: float = 0.0, *, whole_host: bool = False) -> None:
     """Raises Refused where allocating `size` bytes, besides `taken` by other faults, would leave too little."""
     available = memory_available(whole_host=whole_host) - taken
-    if available - size < memory_kept():
+    if available - size < memory_reserve():
         raise Refused(
             f"Can't use up {about(size)} of memory: this host has {about(available)} available, and "
-            f"{about(memory_kept())} must remain free (10% of its memory, at least 256 MiB).",
+            f"{about(memory_reserve())} must remain free (10% of its memory, at least 256 MiB).",
             "Use a smaller size.",
         )
 
@@ -79,9 +79,9 @@ def disk_free(path: Path) -> int:
     return disk.f_bavail * disk.f_frsize
 
 
-def disk_kept(path: Path) -> int:
+def disk_reserve(path: Path) -> int:
     """The bytes that must remain free there: 1 %, at least 256 MiB, where chaosboard keeps its state; else 0."""
-    if not _same_disk(path, _existing(state.root())):
+    if not _same_disk(path, _nearest_existing(state.root())):
         return 0
     disk = os.statvfs(path)
     return max(int(disk.f_blocks * disk.f_frsize * DISK_SHARE), MIN_DISK)
@@ -89,7 +89,7 @@ def disk_kept(path: Path) -> int:
 
 def refuse_disk(path: Path, size: float) -> None:
     """Raises Refused where writing `size` bytes to `path` would leave too little disk space."""
-    free, kept = disk_free(path), disk_kept(path)
+    free, kept = disk_free(path), disk_reserve(path)
     if size > free:
         raise Refused(f"{about(size)} do not fit into {path}: {about(free)} are free.", "Use a smaller size.")
     if free - size < kept:
@@ -98,7 +98,7 @@ def refuse_disk(path: Path, size: float) -> None:
             f"(1%, at least 256 MiB). Only {about(free)} are free now.",
             "Use a smaller size, or choose a directory on another file system.",
         )
-    if in_memory(path):
+    if is_in_memory(path):
         refuse_memory(size)
 
 
@@ -113,33 +113,33 @@ def container_room(pid: int, directory: int) -> tuple[int, int]:
     mounts = [line.split() for line in Path(f"/proc/{pid}/mountinfo").read_text().splitlines()]
     kinds = {m[m.index("-") + 1] for m in mounts if m[2] == f"{os.major(device)}:{os.minor(device)}"}
     if kinds & IN_MEMORY:
-        return free, max(0, free - max(0, memory_available() - memory_kept()))
+        return free, max(0, free - max(0, memory_available() - memory_reserve()))
     if (disk.f_blocks, disk.f_files) == (layer.f_blocks, layer.f_files):
         return free, max(int(total * DISK_SHARE), MIN_DISK)
     return free, 0
 
 
-def state_full(root: Path) -> str:
+def why_state_disk_full(root: Path) -> str:
     """Why no fault may be injected with the state directory `root`: its disk is almost full; "" where there is room."""
-    free = disk_free(_existing(root))
+    free = disk_free(_nearest_existing(root))
     if free >= MIN_STATE:
         return ""
     return f"Only {about(free)} are free on the disk of {root}. chaosboard needs {about(MIN_STATE)} free to inject a fault."
 
 
-def in_memory(path: Path) -> bool:
+def is_in_memory(path: Path) -> bool:
     """Whether what is written there takes memory."""
-    return _mounted(path)[1] in IN_MEMORY
+    return _file_system_of(path)[1] in IN_MEMORY
 
 
 def _same_disk(path: Path, other: Path) -> bool:
     """Whether two paths share disk space, as volumes of one btrfs do although their device numbers differ."""
-    device = _mounted(path)[0]
-    shared = device.startswith("/dev/") and device == _mounted(other)[0]
+    device = _file_system_of(path)[0]
+    shared = device.startswith("/dev/") and device == _file_system_of(other)[0]
     return shared or path.stat().st_dev == other.stat().st_dev
 
 
-def _mounted(path: Path) -> tuple[str, str]:
+def _file_system_of(path: Path) -> tuple[str, str]:
     """The device and the kind of the file system that holds `path`: `/dev/vda`, `ext4`."""
     where = Path(os.path.realpath(path))
     holding = [p for p in psutil.disk_partitions(all=True) if where.is_relative_to(p.mountpoint)]
@@ -151,7 +151,7 @@ def _mounted(path: Path) -> tuple[str, str]:
 
 
 def about(size: float) -> str:
-    """A size for people: `1,860 GiB`, `1.5 GiB`, `300 MiB`, `12 KiB`."""
+    """Formats a size in bytes for people: `1,860 GiB`, `1.5 GiB`, `300 MiB`, `12 KiB`."""
     for unit, factor in (("GiB", 2.0**30), ("MiB", 2.0**20), ("KiB", 2.0**10)):
         if abs(size) >= factor:
             scaled = size / factor
@@ -160,11 +160,11 @@ def about(size: float) -> str:
 
 
 def part_of(part: float, whole: float) -> str:
-    """`98 of 100 MiB`; `300 MiB of 1.5 GiB` where the part is small in the unit of the whole."""
+    """Formats two sizes in bytes as `98 of 100 MiB`, or as `300 MiB of 1.5 GiB` if their units differ."""
     unit = about(whole).rpartition(" ")[2]
     return f"{about(part).removesuffix(f' {unit}') if part else 0} of {about(whole)}"
 
 
-def _existing(path: Path) -> Path:
+def _nearest_existing(path: Path) -> Path:
     """`path`, or the nearest directory above it that is there."""
-    return path if path.exists() else _existing(path.parent)
+    return path if path.exists() else _nearest_existing(path.parent)

@@ -51,6 +51,7 @@ def watch(place: Place, stand_in: Identity) -> None:
 
 
 def main() -> None:
+    """Waits until the supervisor starts its own process, holds that, and ends the stand-in so that its port is free."""
     place, supervisor, stand_in = json.load(sys.stdin)
     last, new = _last_pid(), range(0)
     began = looked = time.monotonic()
@@ -71,7 +72,7 @@ def main() -> None:
             heir := successors.newest_child(place, stand_in["pid"])
         ):
             holding.hold(heir)  # until this process ends
-            _end(stand_in)
+            _terminate_tree(stand_in)
             return
         young = {pid: since for pid, since in young.items() if now - since < MAX_AGE}
         time.sleep(POLL_INTERVAL if now - began < EXPECTED_WITHIN else LATE_POLL_INTERVAL)
@@ -83,7 +84,7 @@ def _last_pid() -> int:
         return int(file.read(100).split()[-1])
 
 
-def _end(process: Identity) -> None:
+def _terminate_tree(process: Identity) -> None:
     family = processes.tree(process["pid"]) if status(process) != "gone" else []
     processes.send(process, signal.SIGTERM)
     end = time.monotonic() + GRACE

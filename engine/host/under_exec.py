@@ -19,12 +19,12 @@ def relay_of(pid: int) -> int:
 
 
 def is_own(pid: int) -> bool:
-    """Whether it is a wrapper or a relay, and so no part of the application."""
+    """Returns whether the process is a wrapper or a relay of `exec`, and so no part of the application."""
     return _name(pid) in (WRAPPER, RELAY)
 
 
 def wrapper_of(pid: int) -> int:
-    """The wrapper if `pid` is its command: that is what a supervisor knows, and what is started again. Else `pid`."""
+    """Returns the wrapper of `exec` that started `pid`, or else `pid`. A supervisor knows and restarts only the wrapper."""
     if _name(parent := parent_of(pid)) == RELAY:
         parent = parent_of(parent)
     return parent if _name(parent) == WRAPPER else pid
@@ -48,7 +48,7 @@ def prefix(pid: int) -> list[str]:
 
 
 def parent_of(pid: int) -> int:
-    """0 if the process has ended."""
+    """Returns the parent's pid, or 0 if the process has ended."""
     try:
         return int(Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[1])
     except (OSError, IndexError):

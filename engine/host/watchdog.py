@@ -10,7 +10,7 @@ _SIGEV_SIGNAL = 0
 
 
 class Watchdog:
-    """Does nothing before the first `feed`. Raises OSError."""
+    """Kills this process unless it is fed in time. It does nothing before the first `feed`. Raises OSError."""
 
     def __init__(self) -> None:
         self._library = ctypes.CDLL(None, use_errno=True)
@@ -22,5 +22,5 @@ class Watchdog:
             raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
     def feed(self, seconds: int) -> None:
-        """The process is killed unless this is called again within that time."""
+        """Restarts the timer: the kernel kills this process unless it is fed again within `seconds`."""
         self._library.timer_settime(self._timer, 0, struct.pack("llll", 0, 0, seconds, 0), None)

@@ -15,7 +15,7 @@ from engine.host import processes
 from engine.host.dns import host_names
 from engine.host.network import listening, networks
 from engine.host.network.listening import EVERYWHERE
-from engine.host.network.segments import packed
+from engine.host.network.segments import pack_address
 from engine.host.sockets import address_owners, call_record, socket_owners
 from engine.inspection.configuration.balancers import routes_of
 from engine.inspection.dependency_settings import spring, web_backends
@@ -44,7 +44,7 @@ def pids_of_endpoint(endpoint: Endpoint) -> list[int]:
 
 class Places:
     def __init__(self, record: call_record.Record) -> None:
-        self._record, self._own = record, networks.home("self")
+        self._record, self._own = record, networks.inode_or_zero("self")
         self._looked_up: dict[tuple[int, str], set[bytes]] = {}
 
     def _network_of(self, connect: call_record.Connect) -> int:
@@ -55,13 +55,14 @@ class Places:
         return connect.network if connect.network in having else next(iter(having), 0)
 
     def listener(self, connect: call_record.Connect) -> call_record.Listener | None:
+        """Returns the recorded listening socket that accepts this connection, or None."""
         if not connect.port:
             return next((each for each in self._record.listeners if each.host == connect.host), None)
         hosts = (connect.host, "::") if ":" in connect.host else (connect.host, "0.0.0.0", "::")
-        there = {each.host: each for each in self._at_port(connect)}
+        there = {each.host: each for each in self._listeners_at_port(connect)}
         return next((there[host] for host in hosts if host in there), None)
 
-    def _at_port(self, connect: call_record.Connect) -> list[call_record.Listener]:
+    def _listeners_at_port(self, connect: call_record.Connect) -> list[call_record.Listener]:
         network = self._network_of(connect)
         return [
             each for each in self._record.listeners if (each.network, each.port) == (network, connect.port)
@@ -82,22 +83,24 @@ class Places:
         return range(32768, 1 << 16)
 
     def has_other_family(self, connect: call_record.Connect) -> bool:
-        """Whether it is only the first try of `localhost`, which is ::1 and 127.0.0.1."""
-        return bool(self._at_port(connect))
+        """Returns whether the port has a listener at another address, so this was only the first try of `localhost` (::1
+        or 127.0.0.1).
+        """
+        return bool(self._listeners_at_port(connect))
 
     def as_seen(self, connect: call_record.Connect) -> call_record.Connect:
-        """Gives a connection without a caller to the only family in its network, as in a container."""
+        """Fills in the unknown caller of a connection if its network has only one process tree, as a container does."""
         if connect.network == self._own:
             return connect
-        pids = self._by_network.get(connect.network, [])
+        pids = self._pids_by_network.get(connect.network, [])
         eldest = [pid for pid in pids if set(processes.ancestors(pid)).isdisjoint(pids)]
         return connect._replace(lineage=eldest) if len(eldest) == 1 else connect
 
     @cached_property
-    def _by_network(self) -> dict[int, list[int]]:
+    def _pids_by_network(self) -> dict[int, list[int]]:
         pids: dict[int, list[int]] = {}
         for pid in socket_owners.pids():
-            pids.setdefault(networks.home(pid), []).append(pid)
+            pids.setdefault(networks.inode_or_zero(pid), []).append(pid)
         return pids
 
     def address(self, connect: call_record.Connect) -> str:
@@ -106,7 +109,7 @@ class Places:
             return listener.path if (listener := self.listener(connect)) else ""
         name = connect.name or host_names.name_in_hosts_file(connect.lineage[0], connect.host)
         is_named = _HOST_NAME.fullmatch(name) and name != "localhost"
-        return listening.reached(name if is_named else connect.host, connect.port)
+        return listening.reachable_address(name if is_named else connect.host, connect.port)
 
     def leads_to(self, connect: call_record.Connect, address: str) -> bool:
         """Whether the connection reaches what this host knows by that address."""
@@ -116,30 +119,31 @@ class Places:
             return False
         if port != connect.port:
             return False
-        if not (number := packed(host)) and host != "localhost":
+        if not (number := pack_address(host)) and host != "localhost":
             if connect.name and not self._network_of(connect):  # other names may have the same address
                 return connect.name == host.lower() or connect.name.startswith(f"{host.lower()}.")
             key = connect.lineage[0], host.lower()
             if key not in self._looked_up:
                 self._looked_up[key] = host_names.look_up(*key)
-            return packed(connect.host) in self._looked_up[key]
+            return pack_address(connect.host) in self._looked_up[key]
         known = call_record.Connect([], self._own, host if number else "127.0.0.1", port)
         if listener := self.listener(connect):
             return listener == self.listener(known)
-        return packed(known.host) == packed(connect.host) and self._network_of(known) == self._network_of(
-            connect
-        )
+        return pack_address(known.host) == pack_address(connect.host) and self._network_of(
+            known
+        ) == self._network_of(connect)
 
     def configured(self, pids: Sequence[int]) -> Iterator[call_record.Connect]:
-        """Yields the Unix sockets that a web server passes requests to, and what Spring Boot's settings name.
+        """Yields the calls that settings reveal without traffic: a web server's Unix sockets, and Spring Boot's
+        addresses.
 
         That needs no traffic.
         """
         for pid in pids[:MAX_JAVA_DEPTH]:
-            yield from self._of_spring(pid)
+            yield from self._calls_in_spring_settings(pid)
         for pid in pids[:1] if self._record.listeners else ():
             for path in web_backends.sockets_of(pid):
-                network = networks.home(pid)
+                network = networks.inode_or_zero(pid)
                 for each in self._record.listeners:
                     if (
                         each.path
@@ -161,38 +165,43 @@ class Places:
                     if self.listener(connect):
                         yield connect
 
-    def _of_spring(self, pid: int) -> Iterator[call_record.Connect]:
-        """Leaves out local addresses without a server, as of a feature that is turned off."""
+    def _calls_in_spring_settings(self, pid: int) -> Iterator[call_record.Connect]:
+        """Yields the calls that Spring Boot's settings name, except local addresses without a server, as of a disabled
+        feature.
+        """
         for host, port in spring.of_process(pid).calls:
-            number, key = packed(host), (pid, host)
+            number, key = pack_address(host), (pid, host)
             if not number and key not in self._looked_up:
                 self._looked_up[key] = host_names.look_up(*key)
             if not (address := number or min(sorted(self._looked_up[key]), key=len, default=None)):
                 continue
             connect = call_record.Connect(
-                [pid], networks.home(pid), str(ip_address(address)), port, "" if number else host
+                [pid], networks.inode_or_zero(pid), str(ip_address(address)), port, "" if number else host
             )
             if not self.is_refused(connect):
                 yield connect
 
     def endpoints(self, connect: call_record.Connect) -> list[Endpoint]:
-        """Returns those of the called server, as discovery has them. A Unix socket stands for all ports of its server."""
+        """Returns the endpoints of the called server, as discovery lists them. A Unix socket stands for all ports of its
+        server.
+        """
         listener = self.listener(connect)
         pid = next((pid for pid in listener.pids if pid > 1), 0) if listener else 0
         if connect.port and (found := self._containers_at(connect)):
             return found
         if not (listener and pid):
             return []
-        if found := self._of_container(pid):
+        if found := self._container_endpoints(pid):
             return [e for e in found if not connect.port or e.own_port == connect.port]
         ports = [each for each in self._record.listeners if each.port and pid in each.pids]
         reachable = (
             e
             for e in ([listener] if connect.port else ports)
-            if e.network == self._own or _is_open(e, connect)
+            if e.network == self._own or _is_reachable_from_host(e, connect)
         )
         addresses = [
-            listening.reached(e.host if e.network == self._own else connect.host, e.port) for e in reachable
+            listening.reachable_address(e.host if e.network == self._own else connect.host, e.port)
+            for e in reachable
         ]
         return (
             of_processes.of_server(pid, addresses)
@@ -208,18 +217,18 @@ class Places:
                 own = (
                     e for e in self._record.listeners if e.port and pid in e.pids and e.network == self._own
                 )
-                if addresses := [listening.reached(each.host, each.port) for each in own]:
+                if addresses := [listening.reachable_address(each.host, each.port) for each in own]:
                     found += of_processes.of_server(pid, addresses)
         return found
 
     def worker(self, pid: int) -> list[Endpoint]:
         """Returns the worker that the process belongs to; nothing for a server or a tool."""
-        found = self._of_container(pid) or of_processes.of_worker(pid)
+        found = self._container_endpoints(pid) or of_processes.of_worker(pid)
         serving = {pid for each in self._record.listeners if each.port for pid in each.pids}
         return [e for e in found if not e.address and serving.isdisjoint(pids_of_endpoint(e))]
 
     def _containers_at(self, connect: call_record.Connect) -> list[Endpoint]:
-        """By a published port, or by the container's own address."""
+        """Returns the containers that the connection reaches, by a published port or by their own address."""
         network, address = self._network_of(connect), ip_address(connect.host)
         if not (network or address.is_private) or (address.is_loopback and network != self._own):
             return []
@@ -227,10 +236,10 @@ class Places:
             connect.host, connect.port
         )
         hosts = [connect.host, "127.0.0.1"] if is_at_loopback else [connect.host]
-        at = {listening.reached(host, connect.port) for host in hosts}
+        at = {listening.reachable_address(host, connect.port) for host in hosts}
         return [e for e in self._containers if not at.isdisjoint((e.address, *e.known_at))]
 
-    def _of_container(self, pid: int) -> list[Endpoint]:
+    def _container_endpoints(self, pid: int) -> list[Endpoint]:
         if processes.link(f"/proc/{pid}/ns/pid") == processes.link("/proc/self/ns/pid"):
             return []
         return [endpoint for endpoint in self._containers if pid in pids_of_endpoint(endpoint)]
@@ -242,7 +251,7 @@ class Places:
         return []
 
 
-def _is_open(listener: call_record.Listener, connect: call_record.Connect) -> bool:
+def _is_reachable_from_host(listener: call_record.Listener, connect: call_record.Connect) -> bool:
     """Whether this host can reach a listener in another network by the address that was called."""
     return (
         bool(connect.port)

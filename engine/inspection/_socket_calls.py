@@ -13,10 +13,12 @@ from engine.inspection.dependency_settings import web_backends
 from engine.inspection.endpoint import Endpoint
 
 
-def among(
+def find_calls(
     servers: Sequence[Server], workers: Sequence[Server], is_offered: Callable[[Server], bool]
 ) -> dict[int, set[int]]:
-    """Returns the main processes that each one calls, also for those that are found this way."""
+    """Returns the main processes that each server or worker calls over Unix sockets, by pid. Those found are followed
+    too.
+    """
     sockets = unix_sockets.here()
     listeners = {each.key: each for each in sockets if each.listens}
     called = {each.peer: listeners[each.key] for each in sockets if each.peer and each.key in listeners}
@@ -47,13 +49,13 @@ def among(
 
 
 def _eldest(pids: Sequence[int]) -> int:
-    """With socket activation, systemd holds the socket too."""
+    """Returns the pid with the fewest ancestors, or 0. It skips pid 1, since systemd also holds an activated socket."""
     return min(
         (pid for pid in pids if pid > 1), key=lambda pid: (len(processes.ancestors(pid)), pid), default=0
     )
 
 
-def added(endpoint: Endpoint, calls: Mapping[int, set[int]]) -> Endpoint:
+def add_calls(endpoint: Endpoint, calls: Mapping[int, set[int]]) -> Endpoint:
     """Returns the endpoint with these calls, and with the name by which others call it."""
     pid = int(endpoint.member) if endpoint.noun == "pid" else 0
     is_called = any(pid in called for called in calls.values())

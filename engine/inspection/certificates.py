@@ -11,24 +11,26 @@ from engine.wire.dial import open_connection
 
 
 class End(NamedTuple):
-    """The first end in a chain."""
+    """When a certificate of a chain expires."""
 
     at: datetime
     authority: str  # the name in the certificate that ends then; "" for the node's own
 
 
 async def first_end(node: Node) -> End | None:
-    """None where the service speaks no TLS. Raises OSError or EngineError where no certificate is shown."""
+    """Returns the earliest expiry in the node's certificate chain, or None without TLS. Raises OSError or EngineError if
+    no certificate is shown.
+    """
     context = replace(node.connection, verify=False).context()
     if context is None or node.portless:
         return None
     reader, writer = await open_connection(node.host, node.port)
     try:
-        await kinds.of(node.kind).start_tls(reader, writer)
+        await kinds.facts_of(node.kind).start_tls(reader, writer)
         await writer.start_tls(context, server_hostname=node.host)
-        ends = _ends(writer.get_extra_info("ssl_object"))
+        ends = _chain_expiries(writer.get_extra_info("ssl_object"))
         with suppress(OSError, EOFError):
-            await kinds.of(node.kind).end_handshake(b"", reader, writer)
+            await kinds.facts_of(node.kind).end_handshake(b"", reader, writer)
         return min(ends, key=lambda end: end.at)
     except (EOFError, ValueError) as error:
         raise OSError(f"no certificate: {error}") from None
@@ -36,8 +38,8 @@ async def first_end(node: Node) -> End | None:
         writer.transport.abort()
 
 
-def _ends(tls: Any) -> list[End]:
-    """Those of the chain that OpenSSL built, which it does also where it verifies nothing.
+def _chain_expiries(tls: Any) -> list[End]:
+    """Returns when each certificate expires, in the chain that OpenSSL builds even without verifying.
 
     That chain stops at the first trusted authority, so a cross-signature that clients don't need is not in it.
     """

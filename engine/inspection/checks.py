@@ -157,7 +157,7 @@ def untested_settings(target: Target) -> list[str]:
 
 
 def check_entry(target: Target, timeout: float | None = None) -> NodeSeen | None:
-    """As `check`, for the entry address; None without one."""
+    """Checks the service's entry address, or returns None if it has none."""
     if (entry := target.entry_node) is None:
         return None
     (answer,) = asyncio.run(_ask_all(target.for_clients(), timeout, views=False))
@@ -229,7 +229,7 @@ async def ask(probe: Probe, node: Node, timeout: float, *, views: bool = True) -
     """Checks one node; never raises. Without `views` it is not asked who leads: some tell that to known users only."""
     session = node_checks.CheckedSession(probe, node, timeout)
     try:
-        reading, took = await _look(session, timeout)
+        reading, took = await _check_once(session, timeout)
         if not reading.ok:
             found = diagnosis(reading.error)
             return Answer(
@@ -248,8 +248,8 @@ async def ask(probe: Probe, node: Node, timeout: float, *, views: bool = True) -
         await session.close()
 
 
-async def _look(session: node_checks.CheckedSession, timeout: float) -> tuple[Reading, float]:
-    """The reading, and the seconds that it took."""
+async def _check_once(session: node_checks.CheckedSession, timeout: float) -> tuple[Reading, float]:
+    """Checks the node once within `timeout`, and returns the reading with the seconds that it took."""
     with contextlib.suppress(EngineError):  # the check will say so
         session.open()
     start = time.monotonic()
@@ -283,7 +283,7 @@ def _role(view: View | None) -> str:
 
 
 def _with_unknown_leader(answer: Answer) -> Answer:
-    """Explains the answer of an HTTP node whose leader is none of the service's nodes."""
+    """Adds a hint to the answer of an HTTP node that names a leader outside the service's nodes."""
     if answer.view is None or answer.view.leader is None:
         return answer
     why = "the leader that it names is not among the nodes. Add that node, or set own_id"
@@ -293,6 +293,7 @@ def _with_unknown_leader(answer: Answer) -> Answer:
 def _describe_node(
     node: Node, answer: Answer, leads: bool | None, faults: Iterable[tuple[str, type[Fault]]]
 ) -> NodeSeen:
+    """Combines a node's answer with what its driver tells: its process, and which faults are possible."""
     cannot = {name: why for name, fault in faults if (why := fault.why_not_available(node))}
     problem, process, advice = "", "", ""
     has_address = not (node.absent or node.portless)

@@ -17,7 +17,7 @@ def discover(arguments: Namespace) -> int:
     source, names_files = arguments.source, arguments.file or arguments.env_file or arguments.profile
     is_text = source and ("=" in source or (":" in source and source.rpartition(":")[2].isdecimal()))
     if source and (urls.is_argument(source) or (is_text and not os.path.exists(source))):
-        found = inspection.read_text(urls.of_argument(source))
+        found = inspection.read_text(urls.resolve_argument(source))
     elif source or names_files:
         found = inspection.read_files(
             Path(source or ".") if source or not arguments.file else None,

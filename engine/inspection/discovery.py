@@ -18,8 +18,8 @@ from engine.inspection.grouping.clusters import services_of
 from engine.inspection.grouping.entries import entries, leads_to
 from engine.inspection.members import helpers
 from engine.inspection.members.asking import with_memberships
-from engine.inspection.ports.offered_ports import offered
-from engine.inspection.ports.protocols import Spoken, answered, recognize, spoken_without_answer
+from engine.inspection.ports.offered_ports import choose_ports
+from engine.inspection.ports.protocols import Spoken, recognize, run_in_thread, spoken_without_answer
 from engine.inspection.sources import search
 from engine.inspection.sources.containers import Containers
 from engine.inspection.sources.processes import Processes
@@ -65,7 +65,9 @@ class Discovered:
         return ", ".join(filter(None, [f"{self.service.name}: {self.service.kind}", self.about]))
 
     def document(self) -> Json:
-        """As it is registered; the environment and its limits stay as they are."""
+        """Returns the service's document for registering it, without the environment and `max_down`, which stay as they
+        are.
+        """
         document: dict[str, Any] = dict(self.service.to_dict())
         return {key: value for key, value in document.items() if key not in ("environment", "max_down")}
 
@@ -102,7 +104,7 @@ class Discovery:
 
 
 def discover() -> Discovery:
-    """Asks all sources. What two of them know is told once."""
+    """Returns the running services that all sources know. One that two sources know is listed once."""
     searched = search()
     known: dict[str, Endpoint] = {}
     sources: dict[str, str] = {}
@@ -115,7 +117,7 @@ def discover() -> Discovery:
 
 
 def _without_strays(endpoints: Sequence[Endpoint]) -> list[Endpoint]:
-    """A process without a port is offered only if it calls a service that was found, a database or a broker."""
+    """Drops each process without a port, unless it calls a service that was found, a database or a broker."""
     served = {address for e in endpoints for address in (e.address, *e.known_at)}
     return [
         e
@@ -128,7 +130,9 @@ def _without_strays(endpoints: Sequence[Endpoint]) -> list[Endpoint]:
 
 
 def _without_clients(found: Sequence[Discovered]) -> tuple[Discovered, ...]:
-    """A process that calls only web services is taken for a script of a user, unless it is named as a worker."""
+    """Drops the processes that call only web services, which are taken for a user's scripts unless they are named as
+    workers.
+    """
     kind_of = {one.service.name: one.service.kind for one in found}
 
     def is_client(one: Discovered) -> bool:
@@ -146,7 +150,7 @@ def _without_clients(found: Sequence[Discovered]) -> tuple[Discovered, ...]:
 
 
 def described(endpoints: Iterable[Endpoint], source: str) -> tuple[Discovered, ...]:
-    """The services of endpoints that were read from a document."""
+    """Returns the services of endpoints that were read from a document."""
     endpoints = list(endpoints)
     return _services(endpoints, dict.fromkeys((e.key for e in endpoints), source))
 
@@ -166,11 +170,11 @@ def free_name(wanted: str, taken: Container[str]) -> str:
     return name
 
 
-async def _recognized(endpoints: Sequence[Endpoint]) -> Group:
-    """What each port speaks, after the kinds that were found have sorted their servers."""
+async def _recognize_ports(endpoints: Sequence[Endpoint]) -> Group:
+    """Returns each endpoint with the protocol that it speaks, regrouped by the rules of its kind."""
     ports = await recognize(endpoints)
     for kind in sorted({spoken.kind for _, spoken in ports}):
-        if regroup := kinds.of(kind).regroup:
+        if regroup := kinds.facts_of(kind).regroup:
             ports = await pkgutil.resolve_name(regroup)(kind, ports)
     return await with_memberships(ports)
 
@@ -179,7 +183,9 @@ def _services(
     endpoints: Iterable[Endpoint], sources: Mapping[str, str], *, ask: bool = True
 ) -> tuple[Discovered, ...]:
     ports = (
-        answered(_recognized(list(endpoints))) if ask else [(e, spoken_without_answer(e)) for e in endpoints]
+        run_in_thread(_recognize_ports(list(endpoints)))
+        if ask
+        else [(e, spoken_without_answer(e)) for e in endpoints]
     )
     return services_of_ports(ports, sources)
 
@@ -187,20 +193,24 @@ def _services(
 def services_of_ports(
     asked: Group, sources: Mapping[str, str], *, are_grouped: bool = False
 ) -> tuple[Discovered, ...]:
-    """With `are_grouped`, each group of endpoints is known to be exactly one service."""
-    asked = helpers.joined(asked)
+    """Groups recognized ports into named services with their dependencies. With `are_grouped`, each group of endpoints is
+    exactly one service.
+    """
+    asked = helpers.link_helpers(asked)
     members: Members = {}
     for endpoint, spoken in asked:
         members.setdefault((endpoint.group, endpoint.member), []).append((endpoint, spoken))
     running = [endpoint for endpoint, _ in asked if endpoint.sockets or endpoint.noun == "pid"]
-    chosen = {member: offered(peer_ports.marked(ports, running)) for member, ports in members.items()}
+    chosen = {
+        member: choose_ports(peer_ports.mark_peer_ports(ports, running)) for member, ports in members.items()
+    }
     alike: dict[str, list[Group]] = {}
     main_first = {member: [chosen[member][0], *ports] for member, ports in members.items()}
     service_of = {member: member[0] for member in members} if are_grouped else services_of(main_first)
     for member, service in service_of.items():
         alike.setdefault(service, []).append(chosen[member])
-    names = _names(group for nodes in alike.values() for group in _by_protocol(nodes))
-    rest = {name: list(_rest(group, members, chosen)) for name, group in names.items()}
+    names = _name_groups(group for nodes in alike.values() for group in _by_protocol(nodes))
+    rest = {name: list(_all_own_endpoints(group, members, chosen)) for name, group in names.items()}
     owners: dict[str, set[str]] = {}
     for name, known in rest.items():
         for endpoint in known:
@@ -214,14 +224,14 @@ def services_of_ports(
     for name in _needed_first(needs):
         needed = [services[other].service for other in sorted(needs[name])]
         unoffered = tuple(sorted({e.own_port for e in rest[name]} - {e.own_port for e, _ in names[name]}))
-        found = _service(name, names[name], needed, sources, logins.get(name, {}))
+        found = _build_service(name, names[name], needed, sources, logins.get(name, {}))
         target = replace(found.service, entry=in_front.get(name, ""))
         services[name] = replace(found, service=target, other_ports=unoffered)
     return tuple(services.values())
 
 
-def _rest(group: Group, members: Members, chosen: Members) -> Iterator[Endpoint]:
-    """The endpoints of the nodes of a service, but those at the ports of other services."""
+def _all_own_endpoints(group: Group, members: Members, chosen: Members) -> Iterator[Endpoint]:
+    """Yields all endpoints of a service's nodes, except those at the ports of other services."""
     for own, _ in group:
         member = own.group, own.member
         others = {endpoint.own_port for endpoint, _ in chosen[member]} - {own.own_port}
@@ -248,7 +258,7 @@ def _by_kind(nodes: Group) -> list[Group]:
     return list(groups.values())
 
 
-def _names(groups: Iterable[Group]) -> dict[str, Group]:
+def _name_groups(groups: Iterable[Group]) -> dict[str, Group]:
     """The groups by names that are all different. Of two stores, one that is in use keeps the plain name."""
     groups = list(groups)
     called = {call for group in groups for e, _ in group for call in (*e.calls, *e.configured)}
@@ -266,7 +276,7 @@ def _names(groups: Iterable[Group]) -> dict[str, Group]:
 
 def _wanted_names(groups: Sequence[Group]) -> list[str]:
     """Balancers of the same name are named after what is behind them, such as `shop-haproxy` and `db-haproxy`."""
-    plain = [_shared([e.service for e, _ in _primary_first(group)]) for group in groups]
+    plain = [_common_name([e.service for e, _ in _primary_first(group)]) for group in groups]
     wanted = []
     for name, ((front, spoken), *_) in zip(plain, groups, strict=True):
         is_ambiguous = front.balances and plain.count(name) > 1
@@ -280,13 +290,13 @@ def _wanted_names(groups: Sequence[Group]) -> list[str]:
 
 
 def _primary_first(group: Group) -> Group:
-    """Nodes that have names of their own keep their order."""
+    """Sorts replicas to the end of the group. Nodes that have names of their own keep their order."""
     roles = replication.roles(group)
     return sorted(group, key=lambda pair: not pair[0].node and roles.get(pair[0].key) == "replica")
 
 
-def _shared(names: Sequence[str]) -> str:
-    """`pg` for pg1 and pg2, and `db` for db-primary and db-replica."""
+def _common_name(names: Sequence[str]) -> str:
+    """Returns the name that the nodes have in common: `pg` for pg1 and pg2, and `db` for db-primary and db-replica."""
     if len(set(names)) == 1:
         return names[0]
     stems = {stem(name) for name in names}
@@ -294,7 +304,9 @@ def _shared(names: Sequence[str]) -> str:
 
 
 def _needs(names: Mapping[str, Group], owners: Mapping[str, set[str]]) -> dict[str, set[str]]:
-    """The services that each one needs, without circles. A balancer counts most, and a variable least."""
+    """Returns the services that each one needs, without cycles. In a cycle, a balancer's call counts most and a variable
+    least.
+    """
     needs: dict[str, set[str]] = {name: set() for name in names}
     needed_by: dict[str, set[str]] = {name: set() for name in names}
     balancers_first = sorted(names, key=lambda name: not names[name][0][0].balances)
@@ -318,10 +330,12 @@ def _needed_first(needs: Mapping[str, set[str]]) -> list[str]:
     return sorted(needs, key=depths.__getitem__)
 
 
-def _service(
+def _build_service(
     name: str, group: Group, needed: Sequence[Target], sources: Mapping[str, str], login: Json
 ) -> Discovered:
-    """`login` is the user and database of a caller. It is proposed if the service refuses the default user."""
+    """Builds the discovered service of a group. A caller's user and database (`login`) are proposed if it refuses the
+    default user.
+    """
     first, spoken = group[0]
     told = {endpoint.key: own.membership for endpoint, own in group if own.membership}
     roles = replication.roles(group) | {key: own.role for key, own in told.items() if own.role}
@@ -376,7 +390,7 @@ def _node_names(service: str, group: Group) -> list[str]:
 
 
 def _advice(group: Group) -> Iterator[str]:
-    """The most urgent first."""
+    """Yields the advice for a group's unreachable or missing nodes, the most urgent first."""
     yield from (endpoint.advice for endpoint, spoken in group if not (spoken.well or spoken.missing))
     for membership in filter(None, (spoken.membership for _, spoken in group)):
         if membership.size > len(group):
@@ -385,7 +399,7 @@ def _advice(group: Group) -> Iterator[str]:
 
 
 def common_selector(endpoints: Sequence[Endpoint]) -> dict[str, Json]:
-    """That of the first node, with the compose services of all; none where it would miss a node."""
+    """Returns the first node's selector with the compose services of all nodes, or {} if that would miss a node."""
     selector = endpoints[0].selector
     if any(e.group != endpoints[0].group and _scope(e.selector) != _scope(selector) for e in endpoints):
         return {}
@@ -401,7 +415,7 @@ def _scope(selector: Mapping[str, Json]) -> Mapping[str, Json]:
 
 
 def _about(endpoints: Sequence[Endpoint]) -> str:
-    """`gunicorn, pid 4711 and 4712`."""
+    """Describes what runs there, as in `gunicorn, pid 4711 and 4712`."""
     endpoints = [endpoint for endpoint in endpoints if endpoint.noun] or endpoints
     first = endpoints[0]
     members = join([endpoint.member for endpoint in endpoints])
@@ -409,7 +423,7 @@ def _about(endpoints: Sequence[Endpoint]) -> str:
 
 
 def as_worker(document: Json) -> Json:
-    """The document of a service whose port was not known, now that people have said that it has none."""
+    """Returns the service's document as that of a worker, once a user has said that it has no port."""
     return {
         **document,
         "kind": WORKER,
@@ -418,7 +432,7 @@ def as_worker(document: Json) -> Json:
 
 
 def located(document: Json, port: int) -> Json:
-    """The document of a service whose port was not known, with what answers there now that people have given it."""
+    """Returns the service's document with the port that a user has entered, and with the kind that answers there."""
     nodes = []
     for node in document["nodes"]:
         address, driver = node["address"], node.get("driver") or {}
@@ -430,6 +444,6 @@ def located(document: Json, port: int) -> Json:
     kind, connection = document.get("kind", ""), document.get("connection") or {}
     kind = "" if kind == "tcp" else kind
     first = Endpoint(document["name"], nodes[0]["address"], "", kind=kind, connection=connection)
-    spoken = [spoken for _, spoken in answered(recognize([first]))] if first.port else []
+    spoken = [spoken for _, spoken in run_in_thread(recognize([first]))] if first.port else []
     there: Json = {"kind": spoken[0].kind, "connection": spoken[0].connection} if spoken else {}
     return {**document, **there, "nodes": nodes}

@@ -16,7 +16,9 @@ from engine.target.capabilities import Calls, Contained, Kill, Needs, ways_of
 
 
 def local_drivers() -> dict[str, tuple[str, Json]]:
-    """The drivers that act from this host, the simplest first: the nodes of each, and parameters to ask it with."""
+    """Returns the drivers that act from this host, the simplest first, each with a description of its nodes and sample
+    parameters.
+    """
     return {
         "process": ("Processes", {"pid": 1}),
         "kernel": ("Network traffic of processes, units and containers", {}),
@@ -36,14 +38,16 @@ def local_drivers() -> dict[str, tuple[str, Json]]:
 
 @dataclass(frozen=True)
 class Finding:
-    """`reasons` has each driver that offers the fault, with why it can't inject it here, or ""."""
+    """Whether a fault is possible here. `reasons` has each driver that offers it, with why that can't inject it here, or
+    "".
+    """
 
     fault: str
     reasons: dict[str, str]
 
     @property
     def drivers(self) -> list[str]:
-        """Those that can inject it here."""
+        """Returns the drivers that can inject the fault on this host."""
         return [name for name, why in self.reasons.items() if not why]
 
     def to_dict(self) -> Json:
@@ -68,7 +72,7 @@ def examine() -> list[Finding]:
     return findings
 
 
-def outgoing() -> dict[str, str]:
+def examine_outgoing() -> dict[str, str]:
     """The nodes whose outgoing calls faults with `to` can hit, each with why not on this host, or ""."""
     driver: Any = drivers.REGISTRY.get("outgoing")()
     return {nodes: _sentence(why) for nodes, why in driver.ways_here().items()}
@@ -86,7 +90,9 @@ class _Host:
         self._answers: dict[tuple[str, type], str] = {}
 
     def why_not(self, name: str, needs: Needs) -> str | None:
-        """As `drivers.driver_for` decides for a node; None where the driver does not offer `needs` on any host."""
+        """Returns why the driver can't meet `needs` here, "" if it can, or None if it does so on no host. It follows
+        `drivers.driver_for`.
+        """
         ways = [way for way in ways_of(needs) if all(map(self.drivers[name].offers, way))]
         if not ways:
             return None
@@ -103,21 +109,21 @@ class _Host:
 
 
 def _why_not_inside(driver: str) -> str:
-    """The processes of a rootless container are its user's own."""
+    """Returns why faults inside a container are not possible, or "". They need root, unless the engine is rootless."""
     if os.geteuid() == 0 or (driver == "docker" and containers.is_rootless(containers.usual_engine())):
         return ""
     return "Faults inside a container need root, or a rootless engine."
 
 
 def _why_no_systemd() -> str:
-    """Without root, the user's own systemd must run."""
+    """Returns why systemd can't be reached, or "". Without root, the user's own systemd must run."""
     try:
-        systemctl.order(os.geteuid() != 0, "show", "--property=Version")
+        systemctl.run_systemctl(os.geteuid() != 0, "show", "--property=Version")
     except EngineError as error:
         return error.message
     return ""
 
 
 def _sentence(why: str) -> str:
-    """Some reasons are written to follow a colon."""
+    """Capitalizes a reason that was written to follow a colon."""
     return why[0].upper() + why[1:] if why.startswith(("the ", "this ", "no ")) else why

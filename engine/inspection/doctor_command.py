@@ -11,7 +11,7 @@ from itertools import takewhile
 
 from engine.formats.text import count
 from engine.host.code import py_spy
-from engine.inspection.doctor import Finding, examine, local_drivers, outgoing
+from engine.inspection.doctor import Finding, examine, examine_outgoing, local_drivers
 from engine.lab.programs import PANGO
 from engine.runtime import extras, venv
 
@@ -21,20 +21,21 @@ Obstacle = tuple[str, str]  # a driver, or "" for all of them, and why it can't 
 
 
 def doctor(arguments: Namespace) -> int:
-    findings, missing = examine(), _missing()
+    findings, missing = examine(), _missing_parts()
     if arguments.json:
         faults = [finding.to_dict() for finding in findings]
         print(
             json.dumps(
-                {"user": _user(), "faults": faults, "missing": missing, "outgoing": outgoing()}, indent=1
+                {"user": _user(), "faults": faults, "missing": missing, "outgoing": examine_outgoing()},
+                indent=1,
             )
         )
     else:
-        print("\n".join(_report(findings, missing)))
+        print("\n".join(_report_lines(findings, missing)))
     return 0
 
 
-def _missing() -> dict[str, str]:
+def _missing_parts() -> dict[str, str]:
     """The optional parts that are not installed, each with its install command."""
     missing = {f"extra {name}": extras.install_command(name) for name in extras.missing()}
     if not (PANGO.find() or find_library("pangoft2-1.0")):
@@ -46,7 +47,7 @@ def _missing() -> dict[str, str]:
     return missing
 
 
-def _report(findings: list[Finding], missing: dict[str, str]) -> Iterator[str]:
+def _report_lines(findings: list[Finding], missing: dict[str, str]) -> Iterator[str]:
     able = [finding for finding in findings if finding.drivers]
     yield f"User {_user()} can inject {len(able)} of {count(len(findings), 'fault')} on this host."
     yield "\nAvailable"
@@ -57,7 +58,7 @@ def _report(findings: list[Finding], missing: dict[str, str]) -> Iterator[str]:
     yield from _section("Not available", [finding for finding in findings if not finding.drivers])
     yield from _section("Available, but not with every driver", able)
     yield "\nFaults on outgoing calls (to)"
-    for nodes, why in outgoing().items():
+    for nodes, why in examine_outgoing().items():
         yield _wrap(nodes, 2)
         yield _wrap(f"Not available. {why}" if why else "Available", 4)
     if missing:
@@ -70,7 +71,7 @@ def _report(findings: list[Finding], missing: dict[str, str]) -> Iterator[str]:
 
 
 def _section(title: str, findings: list[Finding]) -> Iterator[str]:
-    """The faults, grouped by what stands in their way."""
+    """Yields a section of the report, with the faults grouped by what stands in their way."""
     groups: dict[tuple[Obstacle, ...], list[str]] = {}
     for finding in findings:
         if obstacles := _obstacles(finding):

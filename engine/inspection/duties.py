@@ -9,22 +9,22 @@ from engine import kinds
 from engine.errors import Refused
 from engine.target import Target, blast_radius
 
-__all__ = ["holders", "selected"]
+__all__ = ["holders", "resolve_selectors"]
 
 TIMEOUT = 5.0  # seconds for each node, unless the connection allows more
 MAX_SUGGESTED = 5
 
 
 def holders(service: Target, timeout: float | None = None) -> dict[str, str]:
-    """Returns the name of a node by each word that selects it, or "" if no node has that duty now. Raises Refused."""
-    if not (reader := kinds.of(service.kind).duty_reader) or not service.nodes:
+    """Returns the node that has each duty, by the word that selects the duty, or "" if none has it now. Raises Refused."""
+    if not (reader := kinds.facts_of(service.kind).duty_reader) or not service.nodes:
         return {}
     timeout = timeout or max(TIMEOUT, service.connection.timeout or 0.0)
     found: dict[str, str] = asyncio.run(pkgutil.resolve_name(reader)(service, timeout))
     return found
 
 
-def selected(words: Sequence[str], service: Target) -> list[str]:
+def resolve_selectors(words: Sequence[str], service: Target) -> list[str]:
     """Replaces the words that name duties with the names of nodes. Raises Refused."""
     if not (wanted := {word: duty for word in words if (duty := blast_radius.duty_title(word, service))}):
         return list(words)

@@ -67,7 +67,9 @@ class Endpoint:
     aliases: tuple[str, ...] = ()  # addresses that its Sentinels announce for it
 
     def names(self, caller: "Endpoint") -> set[str]:
-        """By which `caller` may know it: its addresses, its compose service or its container."""
+        """Returns the names by which `caller` may know this endpoint: its addresses, its compose service or its
+        container.
+        """
         hosts = (
             {self.member, self.alias.rpartition("/")[2]} - {""} if self.project == caller.project else set()
         )
@@ -82,19 +84,19 @@ class Endpoint:
     def on_backend(self, driver: str, backend: Json) -> "Endpoint":
         """Adds the parameters that name a Docker engine or Kubernetes cluster to its driver and selector."""
 
-        def pinned(named: dict[str, Json]) -> dict[str, Json]:
+        def add_backend(named: dict[str, Json]) -> dict[str, Json]:
             return {name: params | backend if name == driver else params for name, params in named.items()}
 
-        return replace(self, driver=pinned(self.driver), selector=pinned(self.selector))
+        return replace(self, driver=add_backend(self.driver), selector=add_backend(self.selector))
 
     @property
     def key(self) -> str:
-        """The same text in each source that knows it."""
+        """Returns a text that identifies the endpoint, and is the same in each source that knows it."""
         return self.address or f"{self.group} {self.member}"
 
     @property
     def port(self) -> int:
-        """0 where it is not known."""
+        """Returns the port of the address, or 0 if it is not known."""
         try:
             return split_address(self.address)[1]
         except ValueError:

@@ -11,26 +11,30 @@ from engine.target import Node, Target, blast_radius
 from engine.target.followers import ANY_NAME, Follower, FollowerKind
 from engine.wire import WireError, reach
 
-__all__ = ["ask", "delayed", "of", "selected"]
+__all__ = ["ask", "delayed_followers", "followers_of", "resolve_selectors"]
 
 TIMEOUT = 5.0  # seconds for each node
 
 
-def of(service: Target, leader: str) -> dict[str, Follower]:
-    """Returns all nodes except the leader, by name."""
+def followers_of(service: Target, leader: str) -> dict[str, Follower]:
+    """Returns the kind of follower that each node except the leader is, by name."""
     answers = asyncio.run(_ask_all(service))
     waits_for = answers.pop(leader, Follower()).waits_for
     return {name: _as_seen_by_leader(follower, waits_for) for name, follower in answers.items()}
 
 
-def delayed(service: Target) -> dict[str, Follower]:
+def delayed_followers(service: Target) -> dict[str, Follower]:
     return {name: follower for name, follower in asyncio.run(_ask_all(service)).items() if follower.delay}
 
 
-def selected(words: Sequence[str], service: Target, leader: str) -> list[str]:
+def resolve_selectors(words: Sequence[str], service: Target, leader: str) -> list[str]:
     """Replaces the words that depend on the kinds of follower with the names of nodes. Raises Refused."""
-    followers = of(service, leader)
-    return [name for word in words for name in blast_radius.by_kind(word, leader, followers) or [word]]
+    followers = followers_of(service, leader)
+    return [
+        name
+        for word in words
+        for name in blast_radius.select_by_follower_kind(word, leader, followers) or [word]
+    ]
 
 
 async def _ask_all(service: Target) -> dict[str, Follower]:
@@ -39,7 +43,7 @@ async def _ask_all(service: Target) -> dict[str, Follower]:
 
 
 async def ask(node: Node) -> Follower:
-    """Never raises. The kind of a node that gives no answer is unknown."""
+    """Asks a node which kind of follower it is. It never raises: without an answer the kind is unknown."""
     try:
         session = checks.probe_for(node.kind).session(node)
         try:

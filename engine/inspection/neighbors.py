@@ -3,14 +3,14 @@
 from contextlib import suppress
 
 from engine.drivers import RemoteDriver, control
-from engine.inspection.ports.protocols import answered
+from engine.inspection.ports.protocols import run_in_thread
 from engine.target import Node, Target
 from engine.target.reported_addresses import ips_of
 
-__all__ = ["of"]
+__all__ = ["colocated_nodes"]
 
 
-def of(service: Target, other: Target, *, live: bool = True) -> dict[str, tuple[str, ...]]:
+def colocated_nodes(service: Target, other: Target, *, live: bool = True) -> dict[str, tuple[str, ...]]:
     """Returns for each node of `service` the nodes of `other` that fail with its host.
 
     If all share a host, as on a workstation or in Docker, one node of `other` stands for that host's share.
@@ -39,7 +39,7 @@ def _host_of(node: Node, live: bool) -> set[str]:
     """Returns the names and addresses of the node's host. The end of a tunnel says nothing about it."""
     names = {node.own_endpoint[0]}
     with suppress(OSError, ValueError):
-        names |= answered(ips_of(node.own_address)) if live else set()
+        names |= run_in_thread(ips_of(node.own_address)) if live else set()
     if not _is_remote(node):
         return names
     return {node.control_params["host"], *(() if names & {"127.0.0.1", "::1"} else names)}

@@ -19,7 +19,7 @@ from engine.inspection.formats.reading import Reading, refusal, sentences
 from engine.inspection.formats.yaml_stream import Document
 from engine.inspection.members.at_url import cluster_at
 from engine.inspection.members.search import services_at
-from engine.inspection.ports.protocols import answered
+from engine.inspection.ports.protocols import run_in_thread
 from engine.inspection.sources.prometheus import targets
 from engine.target import split_address, urls
 
@@ -37,20 +37,22 @@ def read(text: str) -> tuple[Discovered, ...]:
 def read_text(
     text: str, variables: Mapping[str, str] | None = None, profiles: Sequence[str] = ()
 ) -> Discovery:
-    """As `read`, with what was skipped or is unresolved. Opens no file, and knows only the given `variables`."""
+    """Returns the services that a text describes, with notes on what was skipped. It opens no file, and knows only the
+    given `variables`.
+    """
     is_of_store = urls.is_url(text) and urls.is_store(urls.kind_of(text))
     if is_of_store or URL.fullmatch(text.strip()) or _ADDRESS.fullmatch(text.strip()):
         return discover_at(text)
     reading = Reading(is_pasted=True)
     reading.characters.spend(len(text))
-    if nodes := _of_setting(text):
+    if nodes := _endpoints_in_setting(text):
         return services_at(nodes, "Setting")
     if urls.is_url(text):
         return discover_at(text)
     documents = yaml_stream.documents(text, reading)
     if not any(map(compose.is_compose, documents)):
-        return _of_manifests(documents, reading)
-    return _of_compose(documents, Scope(Variables(variables or {}, reading)), profiles)
+        return _discover_in_manifests(documents, reading)
+    return _discover_in_compose(documents, Scope(Variables(variables or {}, reading)), profiles)
 
 
 def read_files(
@@ -93,38 +95,40 @@ def read_files(
         for document in yaml_stream.documents(text, reading, str(file))
     ]
     if not any(map(compose.is_compose, documents)):
-        return _of_manifests(documents, reading)
+        return _discover_in_manifests(documents, reading)
     if path and path.is_dir() and variables and not compose.files_in(path, variables):
         raise refusal("The folder has no compose.yaml. Name the files with -f.", str(path))
     folder = Path(os.path.abspath(files[0])).parent
     if str(folder) in ("/dev", "/dev/fd", "/proc/self/fd"):  # a pipe has no folder
-        return _of_compose(
+        return _discover_in_compose(
             documents, Scope(Variables(environment, reading).with_files(list(env_files))), profiles
         )
     variables = variables or compose.variables_in(folder, environment, env_files, reading)
-    return _of_compose(documents, Scope(variables, folder), profiles)
+    return _discover_in_compose(documents, Scope(variables, folder), profiles)
 
 
-def _of_compose(documents: list[Document], scope: Scope, profiles: Sequence[str]) -> Discovery:
+def _discover_in_compose(documents: list[Document], scope: Scope, profiles: Sequence[str]) -> Discovery:
     reading = scope.variables.reading
     for document in documents:
         if isinstance(document.value, dict) and "kind" in document.value:
             raise refusal("Found both a compose file and Kubernetes manifests. Enter one at a time.")
-    return _found(list(compose.Project.load(documents, scope, profiles).endpoints()), "Compose file", reading)
+    return _build_discovery(
+        list(compose.Project.load(documents, scope, profiles).endpoints()), "Compose file", reading
+    )
 
 
-def _of_manifests(documents: list[Document], reading: Reading) -> Discovery:
+def _discover_in_manifests(documents: list[Document], reading: Reading) -> Discovery:
     if not any(map(manifests.is_manifest, documents)):
         raise BadInput([Problem("text", f"No services found. {EXPECTED}")])
-    return _found(manifests.endpoints(documents, reading), "Kubernetes manifest", reading)
+    return _build_discovery(manifests.endpoints(documents, reading), "Kubernetes manifest", reading)
 
 
-def _found(endpoints: list[Endpoint], source: str, reading: Reading) -> Discovery:
+def _build_discovery(endpoints: list[Endpoint], source: str, reading: Reading) -> Discovery:
     if not endpoints:
         reasons = [f"{subject}: {note}" for subject, note in reading.notes.items()] or [EXPECTED]
         raise BadInput([Problem("text", f"No services found. {sentences(reasons)}")])
     services = tuple(
-        replace(one, service=backends.pinned(one.service)) for one in described(endpoints, source)
+        replace(one, service=backends.pin_service(one.service)) for one in described(endpoints, source)
     )
     offered = {node.address for found in services for node in found.service.nodes}
     groups = {endpoint.group for endpoint in endpoints if endpoint.address in offered}
@@ -136,7 +140,7 @@ def _found(endpoints: list[Endpoint], source: str, reading: Reading) -> Discover
     return Discovery(services, reading.notes)
 
 
-def _of_setting(text: str) -> list[Endpoint]:
+def _endpoints_in_setting(text: str) -> list[Endpoint]:
     try:
         kind, addresses = bootstrap.read(text) or ("", [])
     except ValueError as error:
@@ -159,7 +163,7 @@ def discover_at(url: str) -> Discovery:
         host, port = split_address(read.addresses[0])
         if read.kind == "http" and not read.connection and len(read.addresses) == 1:
             with suppress(Unreachable):  # it is another service
-                return Discovery(described(answered(targets(host, port)), "Prometheus"), {})
+                return Discovery(described(run_in_thread(targets(host, port)), "Prometheus"), {})
         return cluster_at(read, url)
     except ValueError as error:
         raise BadInput([Problem("text", str(error))]) from None

@@ -23,7 +23,7 @@ class Quorum(NamedTuple):
 
 def add_reported_zones(service: Target) -> Target:
     """Returns the service in which each node without a zone has the one of its own settings, if it answers."""
-    setting = kinds.of(service.checked_as).zone_setting
+    setting = kinds.facts_of(service.checked_as).zone_setting
     if not setting or all(node.zone for node in service.nodes):
         return service
     reported = node_settings.read({service.name: service}, TIMEOUT)[service.name, setting]
@@ -34,16 +34,16 @@ def add_reported_zones(service: Target) -> Target:
 
 def read_quorum(service: Target, *, live: bool) -> Quorum:
     """Returns an empty quorum if the service needs none, or if only its nodes could tell and `live` is false."""
-    facts = kinds.of(service.checked_as)
+    facts = kinds.facts_of(service.checked_as)
     found = node_settings.read({service.name: service}, TIMEOUT) if live and facts.quorum_reader else {}
-    followers = follower_kinds.of(service, leader="") if live and facts.needs_majority else {}
+    followers = follower_kinds.followers_of(service, leader="") if live and facts.needs_majority else {}
     without_vote = [name for name, follower in followers.items() if not follower.votes]
     return quorum_from(service, lambda name: found.get((service.name, name), {}), without_vote)
 
 
 def quorum_from(service: Target, settings: Settings, without_vote: Collection[str] = ()) -> Quorum:
     """Returns the quorum by what is known of the nodes. It asks none of them."""
-    facts = kinds.of(service.checked_as)
+    facts = kinds.facts_of(service.checked_as)
     if facts.quorum_reader:
         quorum: Quorum = pkgutil.resolve_name(facts.quorum_reader)(settings)
         return quorum

@@ -37,7 +37,7 @@ def is_tool(program: str) -> bool:
 
 
 def is_store(address: str) -> bool:
-    """Whether it has the usual port of a database or broker."""
+    """Returns whether the address has the usual port of a database or broker."""
     return kind_at(split_address(address)[1]) not in ("", "http", "dns", "grpc")
 
 

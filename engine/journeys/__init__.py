@@ -37,7 +37,7 @@ WITHIN = 10.0  # seconds that an effect may take
 
 
 def store_labels() -> dict[str, str]:
-    """The keys by which effects read databases, each with its name for people."""
+    """Returns the keys by which data checks read databases, each with its name for people."""
     labels = {"sql": "SQL", "redis": "Redis"}
     for name, kind in kinds.every():
         labels |= {key: kind.label or name for key in kind.stores if key not in labels}
@@ -77,8 +77,8 @@ class Request:
 
     @property
     def line(self) -> str:
-        """`POST /orders`, without secrets."""
-        return f"{self.method} {without_secrets(templates.shown(self.url))}"
+        """Returns the method and URL, as in `POST /orders`, without secrets."""
+        return f"{self.method} {without_secrets(templates.hide_secrets(self.url))}"
 
     @property
     def changes_data(self) -> bool:
@@ -86,7 +86,7 @@ class Request:
 
     @property
     def sent(self) -> tuple[Any, ...]:
-        """The parts that may have placeholders and secrets."""
+        """Returns the parts of the request that may have placeholders and secrets."""
         return self.url, self.headers, self.json, self.form, self.body, self.multipart
 
     def to_dict(self) -> Json:
@@ -105,9 +105,9 @@ class Request:
         }
         return {
             self.method.lower(): self.url,
-            **_given({"service": self.service, "headers": self.headers}),
+            **_without_empty({"service": self.service, "headers": self.headers}),
             **{key: value for key, value in bodies.items() if value is not None},
-            **_given(rest),
+            **_without_empty(rest),
             **({} if self.verify else {"verify": False}),
         }
 
@@ -134,12 +134,12 @@ class Effect:
 
     @property
     def store_key(self) -> str:
-        """The key under which a kind names the reader of this effect; "" where no database is read."""
+        """Returns the key under which a kind names this check's reader, or "" if it reads no database."""
         return "sql" if self.sql else "redis" if self.redis else self.store
 
     @property
     def patience(self) -> float:
-        """The seconds that it may take."""
+        """Returns the seconds that a mark may take to arrive."""
         return self.within or WITHIN
 
     @property
@@ -152,7 +152,7 @@ class Effect:
 
     @property
     def line(self) -> str:
-        """What is read, in a few words. The arguments of a command may hold secrets."""
+        """Returns what is read, in a few words. A command's arguments are left out, as they may hold secrets."""
         if self.request:
             return self.request.line
         return (
@@ -170,10 +170,10 @@ class Effect:
         return {
             "name": self.name,
             **(self.request.to_dict() if self.request else {}),
-            **_given({**source, "database": self.database, "find": self.find, "next": self.next}),
-            **_given({"by": self.by}),
+            **_without_empty({**source, "database": self.database, "find": self.find, "next": self.next}),
+            **_without_empty({"by": self.by}),
             "times": self.times,
-            **_given({"requires": self.requires}),
+            **_without_empty({"requires": self.requires}),
             **({} if self.within is None else {"within": units.show(self.within, "duration")}),
         }
 
@@ -195,12 +195,12 @@ class Journey:
 
     @property
     def requests(self) -> tuple[Request, ...]:
-        """The setup, then the steps. A failed pass names its request by the position here."""
+        """Returns the setup, then the steps. A failed pass names its request by the position here."""
         return *self.setup, *self.steps
 
     @property
     def line(self) -> str:
-        """`POST /orders, GET /orders/{id}`."""
+        """Returns the steps in one line, as in `POST /orders, GET /orders/{id}`."""
         return ", ".join(step.line for step in self.steps)
 
     @property
@@ -211,19 +211,21 @@ class Journey:
         return placeholder in templates.names([step.sent for step in self.steps])
 
     def ids_of(self, effect: Effect) -> set[str]:
-        """The values that steps keep and the effect needs. It can't see a pass that failed before it had them."""
+        """Returns the names of the values that steps keep and the data check needs to find a pass."""
         used = {effect.by, *templates.names(effect.request.sent if effect.request else ())}
         used -= {*PLACEHOLDERS, *(name for request in self.setup for name in request.keep)} - {effect.by}
         return used & {name for step in self.steps for name in step.keep}
 
     def has_own_pages(self, effect: Effect) -> bool:
-        """Whether the effect asks for one page for each pass, such as `/orders/{id}`."""
+        """Returns whether the data check asks for one page for each pass, such as `/orders/{id}`."""
         used = templates.names(effect.request.sent if effect.request else ())
         return not {*MARKS, *self.ids_of(effect)}.isdisjoint(used)
 
     @property
     def acknowledging_step(self) -> int:
-        """The step whose good answer acknowledges a pass: the last that changes data, or else the last one.
+        """Returns the index of the step that acknowledges a pass: the last that changes data, or else the last.
+
+        It is a later one if that keeps an id which an effect needs.
 
         It is a later one if that keeps an id which an effect needs.
         """
@@ -233,18 +235,18 @@ class Journey:
 
     @property
     def longest_pass(self) -> float:
-        """With a login, a second one after a 401, and the request that is then sent again."""
+        """Returns the most seconds that a pass can take, with a login, a second after a 401, and the repeat."""
         polls = sum(request.poll for request in (*self.setup, *self.requests))
         return polls + self.timeout * (len(self.steps) + (2 * len(self.setup) + 1 if self.setup else 0))
 
     @property
     def services(self) -> tuple[str, ...]:
-        """All that it names: its own, and those of its requests and effects."""
+        """Returns all services that the journey names: its own, and those of its requests and effects."""
         parts: tuple[Journey | Request | Effect, ...] = (self, *self.requests, *self.effects)
         return tuple(dict.fromkeys(part.service for part in parts if part.service))
 
     def privileges(self, where: str = "") -> list[Privilege]:
-        """The programs that it runs, and the secrets and files of this host that it reads."""
+        """Returns the programs that the journey runs, and the secrets and files of this host that it reads."""
         taken = []
         for place, request in self._placed_requests():
             taken += [Privilege(place, "secret", name) for name in templates.references(request.sent)]
@@ -261,7 +263,7 @@ class Journey:
         yield from ((f"effects.{i}", e.request) for i, e in enumerate(self.effects) if e.request)
 
     def to_dict(self) -> Json:
-        return _given(
+        return _without_empty(
             {
                 "name": self.name,
                 "service": self.service,
@@ -277,5 +279,5 @@ class Journey:
         )
 
 
-def _given(values: Json) -> Json:
+def _without_empty(values: Json) -> Json:
     return {key: value for key, value in values.items() if value}

@@ -36,7 +36,7 @@ class LoginForm:
         self._path = _path("/", self.login.url) if self.login else None
 
     def is_in(self, answer: Response, asked: str, shown: str) -> bool:
-        """`asked` is the path of the request, and `shown` that of the answer after all redirects."""
+        """Returns whether the answer shows the login form. `asked` is the request's path, `shown` the final one."""
         if answer.body.find(b"assword") < 0 or not _PASSWORD_FIELD.search(answer.body):
             return False
         if not html_pages.is_page(answer):
@@ -67,7 +67,7 @@ class LoginForm:
 
 
 def _leads_back(shown: str, asked: str) -> bool:
-    """Whether the query names the page that was asked for, as in `?next=/orders`."""
+    """Returns whether the query names the page that was asked for, as in `?next=/orders`."""
     path = unquote(asked.partition("?")[0])
     return path != "/" and any(_path("/", value) == path for _, value in parse_qsl(shown.partition("?")[2]))
 

@@ -28,7 +28,11 @@ class OwnPages:
         among: Collection[int] | None = None,
         at_once: int = AT_ONCE,
     ) -> list[int]:
-        """Unless `again`, a page that was found since the latest pass began is not read once more.
+        """Reads each pass's own page, and returns a pass's number once for each time that it is shown.
+
+        Unless `again`, a page that was found since the latest pass began is not read once more. With `only`, it reads the
+        pages of these passes and those never found. With `among`, it reads only those of these passes that were never
+        found.
 
         With `only`, it reads the pages of these passes and those that it has never found.
         With `among`, it reads only the pages of these passes that it has never found.

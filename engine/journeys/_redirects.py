@@ -20,7 +20,7 @@ class Destination:
         self._pattern = plain.replace("[", "[[]").replace("?", "[?]")
 
     def why_not(self, answer: Response, url: str, *, quotable: bool = True) -> str:
-        """`answer` is the last one to the request for `url`. Returns "" if it came by such a redirect."""
+        """Returns why the last `answer` to `url` did not come by the expected redirect, or "" if it did."""
         first = answer.redirects[0] if answer.redirects else answer
         if first.status not in REDIRECTS or not first.location:
             where = "" if self._written == "*" else f" to {self._written}"

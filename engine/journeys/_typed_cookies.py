@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from engine.wire.http_body import Response
 
 
-def merged(typed: bytes, jar: bytes, redirects: Sequence[Response], *, yields: bool) -> bytes:
-    """Each name comes from one side only, since some servers take the first of two values and others the last.
+def merge_cookies(typed: bytes, jar: bytes, redirects: Sequence[Response], *, yields: bool) -> bytes:
+    """Merges a typed Cookie header with the user's cookies. Each name occurs once, as servers differ on two.
 
     A typed cookie wins unless it `yields`, or one of the request's own `redirects` has set it anew, as a login does.
     """

@@ -82,7 +82,7 @@ class EffectReader:
             stores.refuse_unfit(effect, player.sites.service(self._service))
 
     def _sender_of(self, request: Request) -> Sender:
-        """At the journey's own service, it logs in with the same headers as the steps."""
+        """Returns the data check's sender. At the journey's own service, it has the steps' login headers."""
         player = self._player
         if self._service == player.context.service and request.url.startswith("/"):
             own = {name.lower() for name in request.headers}
@@ -103,7 +103,7 @@ class EffectReader:
     async def read(
         self, only: Collection[int] | None = None, *, among: Collection[int] | None = None
     ) -> "array[int]":
-        """The number of a pass for each entry that has its mark. Raises Failure.
+        """Reads the data check, and returns the number of a pass for each entry with its mark. Raises Failure.
 
         With `only`, an effect with a page for each pass trusts what it has found earlier for other passes.
         With `among`, it asks for no other passes at all.
@@ -128,11 +128,11 @@ class EffectReader:
 
     @property
     def by(self) -> str:
-        """The name of the kept value that stands for the mark; "" where the mark itself is read."""
+        """Returns the name of the kept value that stands for the mark, or "" if the mark itself is read."""
         return self._ids.name if self._ids else ""
 
     async def turn_to_ids(self, numbers: Collection[int]) -> bool:
-        """For an effect that lists no mark: from now on it reads a kept id, if it lists one of each of these passes."""
+        """Switches from marks to a kept id if the check lists one for each of these passes. Returns whether it did."""
         for ids in () if self._ids else self._spare_ids:
             self._ids = ids
             with suppress(Failure):
@@ -159,8 +159,8 @@ class EffectReader:
             return Counter(self._ids.within(entries))
         return Counter(number for entry in entries for number in self._numbers_in(_as_text(entry)))
 
-    def _in_html(self) -> Callable[[str], Collection[Mark]]:
-        """The marks of other runs also show where the rows of a page are."""
+    def _html_mark_finder(self) -> Callable[[str], Collection[Mark]]:
+        """Returns a function that finds marks in HTML, also those of other runs, which show where rows are."""
         if self._ids:
             return self._ids.finder()
         prefix = self._marks.prefix
@@ -170,7 +170,7 @@ class EffectReader:
         }
 
     async def ask(self, values: Values, link: str = "") -> Response:
-        """One page, as the journey's first user. The answer is not checked yet. Raises Failure."""
+        """Requests one page as the journey's first user, without checking the answer. Raises Failure."""
         assert self.sender
         sender, user = self.sender, self._player.users[0]
         if self._player.journey.setup:  # a login starts without the user's cookies
@@ -211,7 +211,7 @@ class EffectReader:
         return bool(self._ids or number in self._numbers_in(answer.text))
 
     async def _all_pages(self, sender: Sender) -> Counter[Mark]:
-        """Some servers count `{page}` from 0. That shows in marks on page 0 which no later page has."""
+        """Counts the marks on all pages. Marks that only page 0 has show that the server counts from 0."""
         if self._first_page is not None or "page" not in templates.names(sender.request.sent):
             return await self._pages(sender, 1 if self._first_page is None else self._first_page)
         try:
@@ -230,7 +230,7 @@ class EffectReader:
         used = templates.names(sender.request.sent)
         counts, link = "page" in used or "offset" in used, ""
         values: dict[str, Any] = {"page": first, "offset": 0}
-        listed, html, seen = Counter[Mark](), Rows(self._in_html()), set[int]()
+        listed, html, seen = Counter[Mark](), Rows(self._html_mark_finder()), set[int]()
         last_marked, marked_pages = MAX_PAGES, 0
         beyond = 1 if self._is_newest_first else MAX_FOREIGN_HTML_PAGES
         for page in range(1, MAX_PAGES + 1):
@@ -251,7 +251,7 @@ class EffectReader:
             marked_pages += read.is_marked
             if page >= last_marked + beyond and self._lacks_awaited([*listed, *html.marks]):
                 last_marked = page  # a list in another order than by time has them on any page
-            following = self._following(answer)
+            following = self._next_link(answer)
             if not (following or counts or self._next or "next" in used):
                 following = read.next if page < last_marked + MAX_FOREIGN_PAGES else ""
                 self.page = read.rows if page == 1 and not following else 0
@@ -273,7 +273,7 @@ class EffectReader:
         return not {*self.awaited} <= {*numbers}
 
     def _html_page(self, answer: Response, html: Rows, url: str) -> _Page:
-        """Its marks go to `html`, which counts them when it has all pages."""
+        """Reads one HTML page. Its marks go to `html`, which counts them when it has all pages."""
         if self._ids and not self._ids.are_distinct():
             raise Failure(f"{{{self.by}}} is too short to be found in HTML: put it into the URL")
         page, before = html_pages.parse(answer), set(html.marks)
@@ -296,20 +296,20 @@ class EffectReader:
         return _Page(marks, len(rows), content, is_marked, list_paging.next_in_body(answer))
 
     def _rows(self, body: bytes, entries: list[Any]) -> list[Any]:
-        """The elements of a page as the server counts them. `find` may select fewer, or several of each."""
+        """Returns the elements of a page as the server counts them. `find` may select fewer, or several of each."""
         if self._listed and isinstance(rows := self._listed(body), list):
             return rows
         with suppress(orjson.JSONDecodeError):
             return max(_lists_in(orjson.loads(body)), key=len, default=entries)
         return entries
 
-    def _following(self, answer: Response) -> Any:
+    def _next_link(self, answer: Response) -> Any:
         if self._next:
             return self._next(answer.body)
         return list_paging.next_in_header(answer)
 
     def _entries(self, body: bytes) -> list[Any]:
-        """What `find` selects; without it, the elements of the lists in a JSON text, or else the lines."""
+        """Returns what `find` selects, or without it the elements of a JSON text's lists, or else the lines."""
         if self._find:
             if (found := self._find(body)) is None:
                 raise Failure(f"the response has no {self.effect.find}")
@@ -324,7 +324,7 @@ class EffectReader:
 
 
 def _lists_in(value: Any, depth: int = MAX_DEPTH) -> list[list[Any]]:
-    """The outermost ones, as in {"data": {"items": […]}, "total": 3}."""
+    """Returns the outermost lists in JSON data, as in {"data": {"items": […]}, "total": 3}."""
     if isinstance(value, dict) and depth:
         return [found for part in value.values() for found in _lists_in(part, depth - 1)]
     return [value] if isinstance(value, list) else []
@@ -334,9 +334,9 @@ def _as_text(entry: Any) -> str:
     if isinstance(entry, bytes | memoryview):
         return str(entry, "latin-1")
     if isinstance(entry, dict):
-        return _joined([*entry, *entry.values()])
-    return _joined(entry) if isinstance(entry, list | tuple) else str(entry)
+        return _join_as_text([*entry, *entry.values()])
+    return _join_as_text(entry) if isinstance(entry, list | tuple) else str(entry)
 
 
-def _joined(parts: Iterable[Any]) -> str:
+def _join_as_text(parts: Iterable[Any]) -> str:
     return " ".join(map(_as_text, parts))

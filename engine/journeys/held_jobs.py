@@ -19,7 +19,7 @@ class HeldJobs:
     """A kind's `held_jobs` names a function `async (node)`, which returns an ID for each such job, or raises Failure."""
 
     def __init__(self, services: Sequence[Target]) -> None:
-        self._queues = [service for service in services if kinds.of(service.kind).held_jobs]
+        self._queues = [service for service in services if kinds.facts_of(service.kind).held_jobs]
         self._older: set[bytes] = set()
 
     async def note_older(self) -> None:
@@ -35,7 +35,7 @@ class HeldJobs:
     async def _read(self) -> set[bytes]:
         jobs: set[bytes] = set()
         for queue in self._queues:
-            read = pkgutil.resolve_name(kinds.of(queue.kind).held_jobs)
+            read = pkgutil.resolve_name(kinds.facts_of(queue.kind).held_jobs)
             for node in queue.nodes:
                 with suppress(Failure, EngineError, TimeoutError):
                     refuse_forbidden([node])

@@ -19,7 +19,7 @@ Keeper = Callable[
 
 
 def keeper(text: str) -> Keeper:
-    """Raises ValueError saying what would be right."""
+    """Parses a `keep` expression into a function that finds its value. Raises ValueError with advice."""
     source, _, rest = text.partition(":")
     rest = rest.strip()
     if source == "header" and rest:
@@ -35,7 +35,7 @@ def keeper(text: str) -> Keeper:
         return lambda answer, cookies: in_text(answer.text)
     if source == "url":
         in_url = _by_pattern(rest)
-        return lambda answer, cookies: _decoded(
+        return lambda answer, cookies: _unquote(
             _first(in_url(one.location) for one in (*answer.redirects, answer) if one.location)
         )
     search = json_path(text)
@@ -43,7 +43,7 @@ def keeper(text: str) -> Keeper:
 
 
 def json_path(text: str) -> Callable[[bytes], Any]:
-    """Searches a JSON text; the result is None for other texts. Raises ValueError for a bad expression."""
+    """Compiles JMESPath into a search of JSON text that gives None for other text. Raises ValueError."""
     try:
         expression = jmespath.compile(text)
     except (JMESPathError, RecursionError):
@@ -64,15 +64,15 @@ def _first(values: Iterable[str | None]) -> str | None:
     return next((value for value in values if value is not None), None)
 
 
-def _decoded(value: str | None) -> str | None:
+def _unquote(value: str | None) -> str | None:
     return value and unquote(value)
 
 
 def _cookie(answer: Response, cookies: str, name: str) -> str | None:
-    """Also finds a cookie that the answer has set for another path."""
+    """Returns a cookie's value, also if the answer has set it for another path."""
     lines = [line for one in (*answer.redirects, answer) for line in one.cookies]
     pairs = [line.partition(b";")[0].strip().decode(errors="replace") for line in lines]
-    return _decoded(cookie_values("; ".join([*pairs, cookies])).get(name))
+    return _unquote(cookie_values("; ".join([*pairs, cookies])).get(name))
 
 
 def _by_pattern(text: str) -> Callable[[str], str | None]:
@@ -86,7 +86,7 @@ def _by_pattern(text: str) -> Callable[[str], str | None]:
 
 
 def headers(head: bytes) -> list[tuple[str, str]]:
-    """Names and values in the head of a request or an answer."""
+    """Returns the names and values in the head of a request or an answer."""
     lines = (line.partition(":") for line in head.decode(errors="replace").split("\n")[1:])
     return [(name, value.strip()) for name, colon, value in lines if colon]
 
@@ -96,5 +96,5 @@ def header(answer: Response, wanted: str) -> str | None:
 
 
 def cookie_values(cookies: str) -> dict[str, str]:
-    """By name, from the value of a Cookie header."""
+    """Parses the value of a Cookie header into values by name."""
     return {name: value for name, _, value in (pair.partition("=") for pair in cookies.split("; ")) if name}

@@ -41,7 +41,7 @@ def missing_passes(directory: Path, journey: int, effect: int, state: JourneySta
     if not own.get("read") or own.get("capped"):
         return np.zeros(0, np.int64)
     marks = Marks(state["prefix"], state["origin"])
-    acknowledged = recorded.acknowledged(samples.load(directory / recorded.PASSES), journey, marks)
+    acknowledged = recorded.acknowledged_passes(samples.load(directory / recorded.PASSES), journey, marks)
     return np.setdiff1d(acknowledged, np.fromfile(recorded.effect_file(directory, journey, effect), "<i8"))
 
 

@@ -29,7 +29,7 @@ class Marks:
 
     @classmethod
     def new(cls) -> "Marks":
-        """Avoids prefixes whose integers begin like card numbers, which would be masked in logs."""
+        """Creates marks with a random prefix. Its integers never begin like card numbers, which logs would mask."""
         while True:
             marks = cls(f"cb{secrets.token_hex(4)}", now_ns())
             if not CARD_ISSUER.match(str(as_integer(marks.mark(0)))):
@@ -45,11 +45,11 @@ class Marks:
         return f"{self.prefix}{number:010x}"
 
     def next(self) -> str:
-        """The mark of a pass that is due now."""
+        """Returns the mark of a pass that is due now."""
         return self.mark(self.number(now_ns()))
 
     def numbers_in(self, entry: str, *, integers: bool = False) -> set[int]:
-        """The passes whose marks the text has, in upper or lower case, or also as `integers`."""
+        """Returns the passes whose marks the text has, in upper or lower case, or also as `integers`."""
         found = {int(digits, 16) for digits in re.findall(f"(?i){self.prefix}([0-9a-f]{{10}})", entry)}
         if integers:
             first = as_integer(self.mark(0))
@@ -59,5 +59,5 @@ class Marks:
 
 
 def as_integer(mark: str) -> int:
-    """The mark in 16 decimal digits, for applications that take no text."""
+    """Returns the mark as 16 decimal digits, for applications that take no text."""
     return FIRST_INTEGER + int(mark[2:10], 16) * 10**6 + int(mark[10:], 16)

@@ -8,13 +8,13 @@ from engine import secrets as _secrets
 MASK = _secrets.MASK
 
 
-def masked(text: str, secrets: Iterable[str]) -> str:
-    """The text without the `secrets` in any of their escaped forms, and without the values of secret fields."""
+def mask_text(text: str, secrets: Iterable[str]) -> str:
+    """Masks the `secrets` in any of their escaped forms, and the values of secret fields."""
     return _secrets.Masker(secrets)(text)
 
 
 def masked_header(name: str, value: str, secrets: Iterable[str]) -> str:
-    """Keeps what helps to find a mistake: the scheme of a login, and the names of cookies."""
+    """Masks a header's secrets, but keeps what helps to find a mistake: a login's scheme, and cookie names."""
     if name.lower() == "cookie":
         return re.sub(r"=[^;]*", f"={MASK}", value)
     if name.lower() == "set-cookie":
@@ -22,4 +22,4 @@ def masked_header(name: str, value: str, secrets: Iterable[str]) -> str:
     if _secrets.is_secret_header(name, value):
         scheme = re.match(r"(Basic|Bearer|Token) ", value, re.IGNORECASE)
         return f"{scheme[0] if scheme else ''}{MASK}"
-    return masked(value, secrets)
+    return mask_text(value, secrets)

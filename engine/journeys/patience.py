@@ -16,7 +16,7 @@ class Patience:
         self._suspended: dict[Timed, Deadlines] = {}  # the oldest first
 
     def switch(self, *, on: bool) -> None:
-        """Off, each open request gets its timeout back, which ends those that are late."""
+        """Turns patience on or off. Off, each open request gets its timeout back, which ends the late ones."""
         self._is_on = on
         if not on:
             for work, deadlines in self._suspended.items():

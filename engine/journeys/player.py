@@ -18,7 +18,7 @@ from engine.journeys.passes import random_ids, rate_limits
 from engine.journeys.passes.trails import TRAIL, Trail, trace_id_of
 from engine.journeys.sending import AtLoginPage, Context, Failure, Sender, Sent, User
 from engine.journeys.sites import Sites
-from engine.records.causes import Cause, Reason, reworded
+from engine.records.causes import Cause, Reason, with_same_cause
 from engine.records.samples import Status
 from engine.runtime.clock import NS, now_ns
 from engine.target import Target
@@ -54,7 +54,7 @@ class Progress:
 
 
 def is_past_redirect(journey: Journey, outcome: Pass, trail: Trail) -> bool:
-    """Whether only the page after a change failed. A user then reloads that page, and does not post again."""
+    """Returns whether only the page after a change failed. A user then reloads it, and doesn't post again."""
     method = journey.requests[outcome.request].method.encode()
     has_error = trail.answer is None or trail.answer.status >= 400
     return has_error and bool(trail.request) and not trail.request.startswith(method)
@@ -117,7 +117,7 @@ class Player:
     def _senders(
         self, requests: Sequence[Request], known: Sequence[str], logged_in: bool = False
     ) -> list[Sender]:
-        """Up to a step that sends a password, a journey without a setup may be on its way to the login page."""
+        """Returns a sender for each request. Up to one that sends a password, the login page is no failure."""
         senders, login = [], self.context.login_form.login
         last = max((i for i, request in enumerate(requests) if sends_password(request)), default=-1)
         for i, request in enumerate(requests):
@@ -135,7 +135,7 @@ class Player:
             sender.timeout = max(self.journey.timeout, seconds)
 
     def dismiss(self, user: User) -> None:
-        """The other users take its turns."""
+        """Removes a virtual user, whose turns the other users then take."""
         self.users.remove(user)
         self._turns = cycle(self.users)
 
@@ -150,7 +150,7 @@ class Player:
         return any(name in step.kept_secrets for step in self._steps)
 
     def forget(self) -> None:
-        """Later passes remember only the lasting values: the others would take memory for each pass."""
+        """Stops remembering all but the lasting values of passes, since the others would take memory for each."""
         self._remembered = set(self._lasting)
 
     async def play(
@@ -162,7 +162,7 @@ class Player:
         before_step: Callable[[], Awaitable[None]] | None = None,
         progress: Progress | None = None,
     ) -> Pass:
-        """One pass, by the user whose turn it is. It takes at most `Journey.longest_pass`, and never raises."""
+        """Plays one pass as the user whose turn it is. It takes at most `Journey.longest_pass`, and never raises."""
         user, progress = user or next(self._turns), progress or Progress()
         done, acknowledged, progress.user = progress.steps, False, user
         trail = trail or Trail(trace_id_of(mark))
@@ -225,7 +225,7 @@ class Player:
             at = failure.request if isinstance(failure, LoginFailure) else len(self._setup) + done
             why = f"{self.journey.requests[at].line}: {str(failure).replace(mark, '{mark}')}"
             why = why.replace(str(as_integer(mark)), "{mark_number}") if self._wants_number else why
-            return Pass(failure.status, acknowledged, at, reworded(str(failure), why))
+            return Pass(failure.status, acknowledged, at, with_same_cause(str(failure), why))
         except Exception as error:  # an odd answer must not end a run; the error's text may quote a secret
             trail.answer = None
             trail.secrets = self.context.secrets(user, values)
@@ -235,13 +235,13 @@ class Player:
         return Pass(Status.OK, acknowledged)
 
     def _secrets(self, user: User, values: dict[str, Any]) -> Iterator[str]:
-        """Collects them only if an answer is stored, which few are."""
+        """Yields the user's secrets lazily, so they are collected only for the few answers that are stored."""
         yield from self.context.secrets(user, values)
 
     async def send_again(
         self, sender: Sender, user: User, values: dict[str, Any], logins: int, link: str = ""
     ) -> Response:
-        """After an answer that lacks the login, with a newer login than the user's number `logins`. Raises Failure."""
+        """Repeats a request that lacked the login, with a newer login than number `logins`. Raises Failure."""
         if user.logins == logins:  # else another pass has logged in since
             user.logged_in = False
         await self.log_in(user, values.get(TRAIL))
@@ -257,7 +257,7 @@ class Player:
         await asyncio.shield(user.login)
 
     async def _perform_setup(self, user: User, trace_id: str) -> None:
-        """Starts without cookies: many login pages redirect a visitor who still has a session."""
+        """Logs the user in. It starts without cookies: many login pages redirect a visitor who has a session."""
         mark, visitor = self._setup_marks.next(), User(user.number, is_visitor=True)
         trail = Trail(trace_id or trace_id_of(mark))
         values = {TRAIL: trail, "mark": mark, "mark_number": as_integer(mark), **random_ids.new()}
@@ -288,7 +288,7 @@ class Player:
 async def _good_answer(
     sender: Sender, ask: Callable[[], Awaitable[Response]], user: User, values: dict[str, Any]
 ) -> Response:
-    """Raises Failure. With `poll` it asks again after a bad answer, but not after none: that is an outage."""
+    """Asks and checks the answer, or raises Failure. With `poll` it repeats after a bad answer, not after none."""
     end, pause = time.monotonic() + sender.request.poll, FIRST_POLL
     while True:
         answer = await ask()
@@ -299,7 +299,9 @@ async def _good_answer(
                 raise
             if (left := end - time.monotonic()) <= 0:
                 why = f"{failure} (polled for {units.show(sender.request.poll, 'duration')})"
-                raise Failure(reworded(str(failure), why), failure.status, failure.retry_after) from None
+                raise Failure(
+                    with_same_cause(str(failure), why), failure.status, failure.retry_after
+                ) from None
         else:
             return answer
         await asyncio.sleep(min(left, max(pause, rate_limits.retry_after(answer))))

@@ -132,7 +132,7 @@ def _requests(directory: Path, journey: int) -> list[FailedPass]:
 
 
 def shapes_file(directory: Path, journey: int) -> Path:
-    """Has a `SHAPE` for each good answer that was read, with the times of its pass."""
+    """Returns the file with a `SHAPE` for each good answer that was read, and the times of its pass."""
     return directory / f"shapes-{journey}.bin"
 
 
@@ -142,22 +142,22 @@ def shapes(directory: Path, journey: int) -> NDArray[np.void]:
 
 
 def states(directory: Path) -> list[JourneyState]:
-    """Empty where the journeys never began."""
+    """Returns the stored state of each journey, or an empty list if the journeys never began."""
     return cast("list[JourneyState]", state.read(directory / JOURNEYS) or [])
 
 
 def effect_file(directory: Path, journey: int, effect: int) -> Path:
-    """Has the number of a pass for each entry with its mark, as sorted 64-bit integers."""
+    """Returns the file with the pass number of each entry that has a mark, as sorted 64-bit integers."""
     return directory / f"effect-{journey}-{effect}.bin"
 
 
 def early_file(directory: Path, journey: int, effect: int) -> Path:
-    """As `effect_file`, for the reading just before the first fault."""
+    """Returns the file like `effect_file` for the reading just before the first fault."""
     return directory / f"effect-{journey}-{effect}-early.bin"
 
 
 def arrivals_file(directory: Path, journey: int, effect: int) -> Path:
-    """Has an `ARRIVAL` for each pass that the effect listed, if it was read throughout the run."""
+    """Returns the file with an `ARRIVAL` for each listed pass, if the effect was read throughout the run."""
     return directory / f"effect-{journey}-{effect}-arrivals.bin"
 
 
@@ -166,7 +166,7 @@ def arrivals(directory: Path, journey: int, effect: int) -> NDArray[np.void]:
     return np.fromfile(file, ARRIVAL) if file.exists() else np.zeros(0, ARRIVAL)
 
 
-def measured(passes: Samples) -> Samples:
+def measured_passes(passes: Samples) -> Samples:
     counted: Samples = passes[(passes["node"] & UNMEASURED) == 0]
     return counted
 
@@ -177,14 +177,14 @@ def sent(passes: Samples) -> Samples:
     return chosen
 
 
-def acknowledged(passes: Samples, journey: int, marks: Marks) -> Numbers:
-    """The sorted numbers of the journey's acknowledged passes."""
+def acknowledged_passes(passes: Samples, journey: int, marks: Marks) -> Numbers:
+    """Returns the sorted numbers of the journey's acknowledged passes."""
     own = (passes["probe"] == journey) & ((passes["node"] & ACKNOWLEDGED) != 0)
     return np.sort(marks.number(passes["scheduled"][own]))
 
 
-def failed(passes: Samples, journey: int, marks: Marks) -> Numbers:
-    """The sorted numbers of the journey's passes that were not acknowledged."""
+def failed_passes(passes: Samples, journey: int, marks: Marks) -> Numbers:
+    """Returns the sorted numbers of the journey's passes that were not acknowledged."""
     own = (passes["probe"] == journey) & ((passes["node"] & ACKNOWLEDGED) == 0)
     return np.sort(marks.number(passes["scheduled"][own]))
 

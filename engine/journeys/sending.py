@@ -17,14 +17,14 @@ from engine.journeys._redirects import Destination
 from engine.journeys.answers import refusals, signs
 from engine.journeys.content import file_bodies, html_pages
 from engine.journeys.expiry import REDIRECTS, Expiry, may_end_at_login, names_login
-from engine.journeys.masking import masked
+from engine.journeys.masking import mask_text
 from engine.journeys.passes import rate_limits
 from engine.journeys.passes.brakes import Brakes
 from engine.journeys.passes.trails import TRAIL, Trail, header_secrets
 from engine.journeys.patience import Patience
 from engine.journeys.sites import LOOPBACK, Endpoint, Site, Sites, split_url
 from engine.journeys.templates import Template, Values
-from engine.records.causes import Cause, Reason, reworded
+from engine.records.causes import Cause, Reason, with_same_cause
 from engine.records.samples import Status
 from engine.runtime import extras
 from engine.runtime.clock import now_ns
@@ -109,7 +109,7 @@ class Context:
     )
 
     def secrets(self, user: User, values: Values) -> set[str]:
-        """All that may not be shown: what was revealed, what the login kept, and cookies."""
+        """Returns all that may not be shown: the revealed secrets, what the login kept, and cookies."""
         kept = [value for name, value in values.items() if is_secret_field(name)]
         cookies = keeping.cookie_values(user.cookie).values()
         given = [*kept, *user.values.values(), *cookies, *map(unquote, cookies)]
@@ -185,9 +185,9 @@ class Sender:
         elif request.body is not None:
             body.add_body(request.body, content_type)
         elif request.multipart is not None:
-            file_bodies.add(body, request.multipart, self._boundary)
+            file_bodies.add_multipart(body, request.multipart, self._boundary)
         elif request.base64 is not None:
-            body.add_bytes(file_bodies.decoded(request.base64))
+            body.add_bytes(file_bodies.decode_base64(request.base64))
         else:
             return None
         return body
@@ -200,7 +200,7 @@ class Sender:
         return template
 
     def _header_lines(self, without: Collection[str] = ()) -> Template:
-        """The request's own headers replace those of the service's connection."""
+        """Builds the template of the header lines. The request's own replace those of the service's connection."""
         request, lines = self.request, self._template()
         usual = dict(USUAL_HEADERS)
         if request.json is not None:
@@ -237,7 +237,7 @@ class Sender:
         return status in self._good
 
     def lacks_login(self, answer: Response) -> bool:
-        """Whether the answer is a 401, or refuses a request that was served before: see `Expiry`."""
+        """Returns whether the answer is a 401, or refuses a request that was served before: see `Expiry`."""
         if answer.status < 300:
             return False
         if answer.status == 401:
@@ -245,7 +245,7 @@ class Sender:
         return bool(self._expiry and self._expiry.is_shown_by(answer, accepted=self.accepts(answer.status)))
 
     async def send(self, user: User, values: Values, link: str = "") -> Response:
-        """The answer at the end of all redirects. `link` replaces the request's own URL. Raises Failure."""
+        """Sends the request, and returns the answer after all redirects. `link` replaces its URL. Raises Failure."""
         site, method, timeout = self._site, self.request.method, self.timeout
         if trail := values.get(TRAIL):
             trail.origin, trail.request, trail.answer = None, b"", None
@@ -289,9 +289,9 @@ class Sender:
         elif answer.status in self._good:
             if self._avoids_login and self._is_login_page(answer, asked.decode(), path.decode()):
                 user.logged_in = False
-                raise AtLoginPage(answer, lambda why: self._quoting(why, answer, user, values))
+                raise AtLoginPage(answer, lambda why: self._add_server_message(why, answer, user, values))
             if self._expiry:
-                self._expiry.served(answers)
+                self._expiry.note_good_answer(answers)
         if self._keeps_cookie:
             user.cookie = _cookies_for(user, site, path)
         return answer
@@ -306,7 +306,7 @@ class Sender:
         return not has_own_test and form.is_in(answer, asked, shown)
 
     def _resolve(self, site: Site, path: bytes, link: str) -> tuple[Site, bytes]:
-        """Where a link on the page at `path` leads."""
+        """Returns the site and the path to which a link on the page at `path` leads."""
         endpoint, request = site.endpoints[0], self.request
         try:
             origin, to = split_url(
@@ -330,7 +330,10 @@ class Sender:
         values: Values,
         redirects: Sequence[Response] = (),
     ) -> Response:
-        """Another node is tried only where nothing was sent. Only the request's own site gets its headers."""
+        """Sends one HTTP request with the user's cookies, and returns its answer.
+
+        Another node is tried only if nothing was sent. Only the request's own site gets its headers.
+        """
         own = site is self._site
         headers = self._headers if method == self.request.method else self._bodiless_headers
         rest = headers.render(values) if own else _USUAL_LINES
@@ -341,7 +344,7 @@ class Sender:
         cookies = user.cookie.encode(errors="surrogateescape")
         if own and self._cookie:
             typed = self._cookie.render(values)
-            cookies = _typed_cookies.merged(typed, cookies, redirects, yields=self._cookie_yields)
+            cookies = _typed_cookies.merge_cookies(typed, cookies, redirects, yields=self._cookie_yields)
         if cookies:
             rest += b"Cookie: %b\r\n" % cookies
         if body or method in ("POST", "PUT", "PATCH"):
@@ -391,10 +394,10 @@ class Sender:
         try:
             return await self._grpc.call(self._site.channel(endpoint), keeping.headers(head), body, host)
         except Unfit as why:
-            raise Failure(masked(str(why), self._context.secrets(user, values))[:MAX_WHY]) from None
+            raise Failure(mask_text(str(why), self._context.secrets(user, values))[:MAX_WHY]) from None
 
     def _page_lines(self, endpoint: Endpoint, host_line: bytes, values: Values) -> bytes:
-        """Origin and Referer as from a page of that host: checks against CSRF compare them with the header Host."""
+        """Returns Origin and Referer as from a page of that host, since CSRF checks compare them with Host."""
         origin = b"%b://%b" % (endpoint.origin.scheme.encode(), host_line.removeprefix(b"Host:").strip())
         lines = b"Origin: %b\r\n" % origin if self._origin else b""
         return lines + (
@@ -405,7 +408,7 @@ class Sender:
         """Adds what the request keeps to `values`. Raises Failure if the answer is not good."""
         request, quotable = self.request, self._context.sites.quotable
         if answer.status not in self._good:
-            words = refusals.of_status(answer, self._context.secrets(user, values))
+            words = refusals.message_for_status(answer, self._context.secrets(user, values))
             cause = statuses.cause(answer.status, words)
             words = words if quotable else statuses.telling_words(words)
             raise Failure(
@@ -415,32 +418,32 @@ class Sender:
         if self.lacks_login(answer):
             raise Failure(Reason("redirected to the login page", Cause.LOGGED_OUT))
         if self._destination and (why := self._destination.why_not(answer, request.url, quotable=quotable)):
-            why = reworded(why, masked(why, self._context.secrets(user, values)))
-            raise Failure(self._quoting(why, answer, user, values))
-        if request.contains and templates.filled(request.contains, values) not in answer.text:
+            why = with_same_cause(why, mask_text(why, self._context.secrets(user, values)))
+            raise Failure(self._add_server_message(why, answer, user, values))
+        if request.contains and templates.fill_placeholders(request.contains, values) not in answer.text:
             why = Reason(f"the response does not contain {request.contains!r}", Cause.MISSING_TEXT)
-            raise Failure(self._quoting(why, answer, user, values))
+            raise Failure(self._add_server_message(why, answer, user, values))
         condition = self._condition
         if "{mark" in request.check:
             condition = expected.condition(_with_marks(request.check, values))
-        if condition and (why := _why_not(request.check, condition, answer, quotable)):
-            why = Reason(masked(why, self._context.secrets(user, values))[:MAX_WHY], Cause.FAILED_CHECK)
-            raise Failure(self._quoting(why, answer, user, values))
+        if condition and (why := _why_check_failed(request.check, condition, answer, quotable)):
+            why = Reason(mask_text(why, self._context.secrets(user, values))[:MAX_WHY], Cause.FAILED_CHECK)
+            raise Failure(self._add_server_message(why, answer, user, values))
         for name, text, keeper in self._keepers:
             own = keeping.keeper(_with_marks(text, values)) if "{mark" in text else keeper
             values[name] = value = own(answer, user.cookie)
             if value is None:
                 why = Reason(f"can't keep {name}: the response has no {text}", Cause.NOT_KEPT, name)
-                raise Failure(self._quoting(why, answer, user, values))
+                raise Failure(self._add_server_message(why, answer, user, values))
             is_secret = user.is_visitor or name in self.kept_secrets
             if is_secret and self._context.on_secret and isinstance(value, str) and len(value) >= MIN_SECRET:
                 self._context.on_secret(value, user)
 
-    def _quoting(self, why: str, answer: Response, user: User, values: Values) -> str:
+    def _add_server_message(self, why: str, answer: Response, user: User, values: Values) -> str:
         if not self._context.sites.quotable:
             return why
         of_login = user.is_visitor or sends_password(self.request)
-        return refusals.quoting(why, answer, self._context.secrets(user, values), of_login=of_login)
+        return refusals.add_message(why, answer, self._context.secrets(user, values), of_login=of_login)
 
 
 def _grpc_method(path: str, files: Sequence[str]) -> "Method":
@@ -450,7 +453,7 @@ def _grpc_method(path: str, files: Sequence[str]) -> "Method":
     return Method(path, files)
 
 
-def _why_not(check: str, condition: ParsedResult, answer: Response, quotable: bool) -> str:
+def _why_check_failed(check: str, condition: ParsedResult, answer: Response, quotable: bool) -> str:
     if signs.PAGE_ERRORS not in check:
         return expected.why_not(check, condition, answer.body, quotable=quotable)
     errors = signs.messages(answer.text, html_pages.parse(answer) if html_pages.is_page(answer) else None)
@@ -461,8 +464,8 @@ def _why_not(check: str, condition: ParsedResult, answer: Response, quotable: bo
 
 
 def _with_marks(expression: str, values: Values) -> str:
-    """Only marks are filled in: other values could change the meaning of the expression."""
-    return templates.filled(expression, {name: values[name] for name in MARKS if name in values})
+    """Fills only the marks into an expression, since other values could change its meaning."""
+    return templates.fill_placeholders(expression, {name: values[name] for name in MARKS if name in values})
 
 
 def _on_one_line(text: str) -> bytes:
@@ -472,7 +475,7 @@ def _on_one_line(text: str) -> bytes:
 
 
 def _cookies_for(user: User, site: Site, path: bytes) -> str:
-    """As in browsers, loopback counts as secure."""
+    """Returns the user's Cookie header for a path. As in browsers, loopback counts as secure."""
     if user.cookies is None:
         return ""
     secure = site.connection.tls or site.endpoints[0].origin.host in LOOPBACK

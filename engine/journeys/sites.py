@@ -27,18 +27,18 @@ class Origin(NamedTuple):
 
     @property
     def authority(self) -> str:
-        """For the header Host. It has no usual port, with which some servers don't find their site."""
+        """Returns the value of the header Host, without a default port, with which some servers miss their site."""
         host = f"[{self.host}]" if ":" in self.host else self.host
         return host if self.port == PORTS[self.scheme] else f"{host}:{self.port}"
 
     @property
     def usual(self) -> "Origin":
-        """The same for all names of the loopback address."""
+        """Returns the origin with `localhost` for any name of the loopback address."""
         return self._replace(host="localhost") if self.host in LOOPBACK else self
 
 
 def split_url(url: str) -> tuple[Origin, str]:
-    """Origin, and path with query. Raises ValueError if it is not the URL of a web page."""
+    """Splits a URL into its origin, and its path with the query. Raises ValueError unless it is of a web page."""
     parts = urlsplit(url)
     host = ascii_host(unquote(parts.hostname or "")).lower()
     if parts.scheme not in PORTS or not re.fullmatch(r"[a-z0-9._:%-]+", host):
@@ -92,7 +92,7 @@ class Site:
         return self._channels[origin]
 
     def has(self, origin: Origin) -> bool:
-        """Whether a URL with that origin means this site, by the address of a node or by its header Host."""
+        """Returns whether a URL with that origin means this site, by a node's address or by its header Host."""
         return any(
             origin.usual == end.origin.usual
             or (origin.scheme, origin.authority) == (end.origin.scheme, end.authority)
@@ -126,7 +126,7 @@ class Sites:
         return self.services[name]
 
     def of_service(self, name: str) -> Site:
-        """Raises Refused where requests can't be sent to that service."""
+        """Returns the site of the service with this name. Raises Refused if requests can't be sent to it."""
         if name not in self._of_services:
             service = self.service(name).for_clients()
             self.quotable &= service.quotable
@@ -143,7 +143,7 @@ class Sites:
         return self._of_services[name]
 
     def of_origin(self, origin: Origin, ca: str = "", *, verify: bool = True) -> Site:
-        """The site of a whole URL. A service with that address lends its certificates, but not its login."""
+        """Returns the site of a whole URL. A service at that address lends its certificates, but not its login."""
         if own := next((site for site in self._of_services.values() if site.has(origin)), None):
             return own
         if (origin, ca, verify) not in self._others:

@@ -30,7 +30,7 @@ Values = Mapping[str, Any]
 
 
 def texts(value: Any) -> Iterator[str]:
-    """Every text in `value`, also within lists and mappings."""
+    """Yields every text in `value`, also within lists and mappings."""
     if isinstance(value, str):
         yield value
     elif isinstance(value, Mapping | list | tuple):
@@ -39,18 +39,18 @@ def texts(value: Any) -> Iterator[str]:
 
 
 def names(value: Any) -> list[str]:
-    """The names of the placeholders in `value`."""
+    """Returns the names of the placeholders in `value`."""
     return [name for text in texts(value) for name in PLACEHOLDER.findall(text) if ":" not in name]
 
 
 def references(value: Any) -> list[str]:
-    """The secrets of this host that `value` names."""
+    """Returns the secrets of this host that `value` names."""
     within = [name for text in (*texts(value), *_keys(value)) for name in PLACEHOLDER.findall(text)]
     return list(credentials.references([value, within]))
 
 
 def _keys(value: Any) -> Iterator[str]:
-    """A mapping within a form is sent as one text, so its keys can name secrets, too."""
+    """Yields all keys in `value`. A mapping within a form is sent as one text, so its keys can name secrets."""
     if isinstance(value, Mapping):
         yield from map(str, value)
         value = list(value.values())
@@ -58,17 +58,17 @@ def _keys(value: Any) -> Iterator[str]:
         yield from _keys(part)
 
 
-def filled(text: str, values: Values) -> str:
-    """The text with these values in place of their placeholders, without any escaping."""
+def fill_placeholders(text: str, values: Values) -> str:
+    """Puts these values in place of their placeholders, without any escaping."""
     return PLACEHOLDER.sub(lambda found: as_text(values.get(found[1], found[0])), text)
 
 
 def has_secret(text: str) -> bool:
-    return text.startswith(credentials.REFERENCES) or shown(text) != text
+    return text.startswith(credentials.REFERENCES) or hide_secrets(text) != text
 
 
-def shown(text: str) -> str:
-    """The text with `…` in place of its secrets."""
+def hide_secrets(text: str) -> str:
+    """Returns the text with `…` in place of its secrets."""
     return PLACEHOLDER.sub(lambda found: "…" if ":" in found[1] else found[0], text)
 
 
@@ -81,7 +81,7 @@ def sealed_text(text: str, known: Collection[str]) -> str:
 
 
 def sealed_within(text: str, known: Collection[str], *, as_written: bool = False) -> str:
-    """The text with the secrets in it sealed, as the password in a GraphQL query, in XML or in JSON.
+    """Seals the secrets inside a text, such as the password in a GraphQL query, in XML or in JSON.
 
     `as_written` says that the text is escaped already, so that its secrets must not be escaped again.
     """
@@ -104,12 +104,12 @@ def is_secret_field(name: str) -> bool:
 
 
 def sealed_fields(value: Any, known: Collection[str]) -> Any:
-    """JSON or a form, with the texts and numbers of fields such as `password` sealed."""
+    """Seals the texts and numbers of fields such as `password` in JSON or a form."""
     return _sealed_fields(value, known, secret=False, throughout=False)
 
 
 def _sealed_fields(value: Any, known: Collection[str], *, secret: bool, throughout: bool) -> Any:
-    """`throughout` is for all below a password, as in `password: {first: …, second: …}`."""
+    """Seals the secret fields in a value. `throughout` seals all below a password, as in `password: {first: …}`."""
     if isinstance(value, Mapping):
         implied = secrets.implied_fields(value)
         return {
@@ -149,13 +149,13 @@ def sealed_url(url: str) -> str:
         known = PLACEHOLDER.findall(found[2])
         if (sealed := sealed_within(value, known)) == value:
             return found[0]
-        return f"{found[1]}={quoted(sealed, known)}"
+        return f"{found[1]}={quote_around_placeholders(sealed, known)}"
 
     return secrets.sealed_path(_QUERY_PAIR.sub(pair, url))
 
 
-def quoted(text: str, known: Collection[str]) -> str:
-    """Escaped for a URL, except for its secrets and the placeholders that are `known`."""
+def quote_around_placeholders(text: str, known: Collection[str]) -> str:
+    """Escapes text for a URL, except for its secrets and the placeholders that are `known`."""
     parts = PLACEHOLDER.split(text)
     return "".join(
         f"{{{part}}}"
@@ -166,7 +166,7 @@ def quoted(text: str, known: Collection[str]) -> str:
 
 
 def sealed_body(body: str, known: Collection[str]) -> str:
-    """A body of any format is sealed as a whole if it seems to have a secret field, unless it has a placeholder."""
+    """Seals a body of any format as a whole if it seems to have a secret field, unless it has a placeholder."""
     has_secret = any(map(is_secret_field, _FIELD_IN_TEXT.findall(body)))
     return sealed_within(sealed_text(body, known) if has_secret else body, known, as_written=True)
 
@@ -188,7 +188,7 @@ def in_url(value: Any) -> bytes:
 
 
 def in_header(value: Any) -> bytes:
-    """A line break would begin another header."""
+    """Escapes a value for a header, in which a line break would begin another header."""
     text = as_text(value).strip()
     return verbatim(text if text.isprintable() else _CONTROL.sub(lambda found: quote(found[0]), text))
 
@@ -202,7 +202,7 @@ def in_xml(value: Any) -> bytes:
 
 
 def escape_for(content_type: str) -> Escape:
-    """How values are escaped within a `body` of that type."""
+    """Returns the function that escapes values within a body of this content type."""
     escapes = {"json": in_json_text, "urlencoded": in_url, "xml": in_xml, "html": in_xml}
     return next((escape for word, escape in escapes.items() if word in content_type.lower()), verbatim)
 
@@ -212,7 +212,7 @@ def _open_string(code: str) -> str | None:
     return next((string for string, end in _STRING.findall(code) if not end), None)
 
 
-def _within(before: str, escape: Escape) -> Escape | None:
+def _escape_after(before: str, escape: Escape) -> Escape | None:
     """Returns the escape for a value after `before`, which may be the start of JSON or GraphQL with its own strings.
 
     Returns None where braces select a field of GraphQL, as in `order(id: 7) {id}`.
@@ -222,10 +222,10 @@ def _within(before: str, escape: Escape) -> Escape | None:
         return escape
     if (string := _open_string(before)) is None:
         return None if is_graphql and re.match(r"[\w)]", before.rstrip()[-1:]) else escape
-    return _within(_unescaped(string), lambda value: escape(in_json_text(value).decode()))
+    return _escape_after(_unescape_json_string(string), lambda value: escape(in_json_text(value).decode()))
 
 
-def _unescaped(string: str) -> str:
+def _unescape_json_string(string: str) -> str:
     try:
         return str(orjson.loads(f'"{string}"'))
     except orjson.JSONDecodeError:
@@ -253,7 +253,7 @@ class Template:
         self._format += data.replace(b"%", b"%%")
 
     def add_text(self, text: str, escape: Escape, literal: Escape | None = None) -> None:
-        """`escape` is for what is filled in, and `literal` for the text around it if that differs."""
+        """Adds text with placeholders. `escape` is for what is filled in, `literal` for the rest if that differs."""
         literal = literal or escape
         if text.startswith(credentials.REFERENCES):
             self.add_bytes(literal(self._reveal(text)))
@@ -262,7 +262,7 @@ class Template:
         for i, part in enumerate(PLACEHOLDER.split(text)):
             is_filled = i % 2 and (":" in part or part in self._known)
             written = f"{{{part}}}" if i % 2 else part
-            if not is_filled or not (here := _within(before, escape)):
+            if not is_filled or not (here := _escape_after(before, escape)):
                 self.add_bytes(literal(written))
             elif ":" in part:
                 kind = credentials.reveal(part)[:1]
@@ -274,12 +274,12 @@ class Template:
             before += written
 
     def add_body(self, text: str, content_type: str) -> None:
-        """Values are escaped as that type needs it. `add_text` itself finds the strings of JSON."""
+        """Adds a body whose values are escaped as its type needs. `add_text` itself finds the strings of JSON."""
         escape = escape_for(content_type)
         self.add_text(text, verbatim if escape is in_json_text and _JSON.match(text) else escape, verbatim)
 
     def add_json(self, value: Any) -> None:
-        """A text that is only a placeholder keeps the type of its value, so that a number stays one."""
+        """Adds a value as JSON. A text that is only a placeholder keeps its value's type, so a number stays one."""
         if isinstance(value, dict):
             self.add_bytes(b"{")
             for i, (name, part) in enumerate(value.items()):
@@ -305,7 +305,7 @@ class Template:
             self.add_bytes(b'"')
 
     def add_form(self, fields: Mapping[str, Any]) -> None:
-        """A list repeats its field."""
+        """Adds URL-encoded form fields. A list repeats its field."""
         lists = ((name, value if isinstance(value, list) else [value]) for name, value in fields.items())
         for i, (name, value) in enumerate((name, value) for name, values in lists for value in values):
             self.add_bytes(b"&" if i else b"")
@@ -314,7 +314,7 @@ class Template:
             self.add_text("" if value is None else as_text(value), in_url)
 
     def add_name(self, name: str, escape: Escape) -> None:
-        """The name of a form's field may be a placeholder as a whole: some tokens are sent as a name."""
+        """Adds a form field's name, which may be a placeholder as a whole: some tokens are sent as a name."""
         if (whole := PLACEHOLDER.fullmatch(as_text(name))) and whole[1] in self._known:
             self._add_slot(whole[1], escape)
         else:
@@ -325,7 +325,7 @@ class Template:
         self._slots.append((name, escape))
 
     def _reveal(self, stored: str) -> str:
-        """Without the line break that secrets from variables often end with."""
+        """Returns a secret in clear, without the line break that secrets from variables often end with."""
         secret = credentials.reveal(stored).rstrip("\r\n").lstrip(_NUMBER + secrets.AS_WRITTEN + _IN_CODE)
         self._revealed.add(secret)
         return secret

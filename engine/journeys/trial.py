@@ -10,11 +10,11 @@ from engine.formats.json_object import JsonObject
 from engine.journeys import Journey, keeping
 from engine.journeys.effects import EffectReader
 from engine.journeys.marks import Marks
-from engine.journeys.masking import masked, masked_header
+from engine.journeys.masking import mask_text, masked_header
 from engine.journeys.passes.trails import header_secrets
 from engine.journeys.player import Player
 from engine.journeys.sending import Failure, Sent, User
-from engine.records.causes import reworded
+from engine.records.causes import with_same_cause
 from engine.runtime.clock import NS, now_ns
 from engine.target import Target
 from engine.wire.http_content import text_of
@@ -74,7 +74,7 @@ class Trial(JsonObject):
 def try_once(
     journey: Journey, services: Sequence[Target], *, effects: bool = True, wait: float = MAX_WAIT
 ) -> Trial:
-    """`perform` for callers without an event loop."""
+    """Plays one pass as `perform` does, for callers without an event loop."""
     return asyncio.run(perform(journey, services, effects=effects, wait=wait))
 
 
@@ -88,7 +88,9 @@ async def perform(
     user: User | None = None,
     again: bool = False,
 ) -> Trial:
-    """Takes at most `Journey.longest_pass`, and `wait` seconds for the effects. Raises Refused as `Player` does.
+    """Plays one pass and reads its data checks. Raises Refused as `Player` does.
+
+    It takes at most `Journey.longest_pass`, and `wait` seconds for the effects.
 
     `listener` is told of each request of the pass, with its secrets. A `user` who is logged in skips the setup.
     With `again`, the same user makes a second pass, which the effects must list beside the first. That takes as long again.
@@ -112,11 +114,16 @@ async def perform(
         number = marks.number(began)
         outcome = await player.play(marks.mark(number), player.users[0])
         took, of_pass = (now_ns() - began) / NS, len(sent)
-        seen = await asyncio.gather(*(_look_for(number, reader, wait) for reader in readers if outcome.ok))
+        seen = await asyncio.gather(
+            *(_wait_for_mark(number, reader, wait) for reader in readers if outcome.ok)
+        )
         if is_repeated := again and bool(seen) and not any(effect.error for effect in seen):
             listener, second = None, marks.number(now_ns())
             if (await player.play(marks.mark(second), player.users[0])).ok:
-                looks = (_beside(number, second, *pair, wait) for pair in zip(readers, seen, strict=True))
+                looks = (
+                    _check_second_pass(number, second, *pair, wait)
+                    for pair in zip(readers, seen, strict=True)
+                )
                 seen = await asyncio.gather(*looks)
     finally:
         await player.close()
@@ -135,13 +142,13 @@ async def perform(
     ]
     if outcome.error and exchanges and sent[-1].request is journey.requests[outcome.request]:
         last = exchanges[-1]
-        why = reworded(outcome.error, outcome.error.removeprefix(f"{last.line}: "))
+        why = with_same_cause(outcome.error, outcome.error.removeprefix(f"{last.line}: "))
         exchanges[-1] = replace(last, kept=(), error=why)
     error = outcome.error or next((f"Data check {e.name}: {e.error}" for e in seen if e.error), "")
     return Trial(marks.mark(number), round(took, 6), tuple(exchanges), tuple(seen), error, 1 + is_repeated)
 
 
-async def _look_for(number: int, reader: EffectReader, wait: float) -> EffectTrial:
+async def _wait_for_mark(number: int, reader: EffectReader, wait: float) -> EffectTrial:
     effect, reader.awaited = reader.effect, [number]
     wait = min(wait, effect.patience)
     found, error = 0, f"not read within {wait:g} s"
@@ -156,17 +163,17 @@ async def _look_for(number: int, reader: EffectReader, wait: float) -> EffectTri
     except TimeoutError:
         with suppress(TimeoutError):
             if await asyncio.wait_for(reader.turn_to_ids([number]), wait):
-                return await _look_for(number, reader, wait)
+                return await _wait_for_mark(number, reader, wait)
     return EffectTrial(effect.name, effect.line, found, error)
 
 
-async def _beside(
+async def _check_second_pass(
     first: int, second: int, reader: EffectReader, seen: EffectTrial, wait: float
 ) -> EffectTrial:
-    """Where two passes of one user share an entry, a run would count all but one as lost."""
+    """Checks that a user's second pass is listed beside the first. A run would count an overwritten one as lost."""
     if reader.effect.may_be_lost:
         return seen
-    later = await _look_for(second, reader, wait)
+    later = await _wait_for_mark(second, reader, wait)
     if not later.found:
         return replace(seen, error=f"a second pass of the same user was not listed: {later.error}")
     reader.awaited = [first]
@@ -186,23 +193,23 @@ def _secrets(player: Player, sent: Sequence[Sent]) -> set[str]:
 
 
 def _exchange(sent: Sent, part: str, number: int, secrets: set[str]) -> Exchange:
-    def shown(head: bytes) -> tuple[tuple[str, str], ...]:
+    def masked_headers(head: bytes) -> tuple[tuple[str, str], ...]:
         return tuple((name, masked_header(name, value, secrets)) for name, value in keeping.headers(head))
 
     def cut(body: bytes, content_type: bytes = b"") -> str:
-        text = masked(text_of(body[: 4 * MAX_READ], content_type), secrets).replace("\0", "\ufffd")
+        text = mask_text(text_of(body[: 4 * MAX_READ], content_type), secrets).replace("\0", "\ufffd")
         return text if len(text) <= MAX_SHOWN else f"{text[:MAX_SHOWN]}…"
 
     head, _, body = sent.data.partition(b"\r\n\r\n")
     method, path, _ = head.decode(errors="replace").split(" ", 2)
-    url = f"{sent.endpoint.origin.scheme}://{sent.endpoint.origin.authority}{masked(path, secrets)}"
-    exchange = Exchange(part, number, sent.request.line, method, url, shown(head), cut(body))
+    url = f"{sent.endpoint.origin.scheme}://{sent.endpoint.origin.authority}{mask_text(path, secrets)}"
+    exchange = Exchange(part, number, sent.request.line, method, url, masked_headers(head), cut(body))
     if (answer := sent.answer) is None:
         return exchange
     return replace(
         exchange,
         status=answer.status,
-        headers=shown(answer.head),
+        headers=masked_headers(answer.head),
         body=cut(answer.body, answer.content_type),
         took=round(answer.took / NS, 6),
         kept=tuple(name for name in sent.request.keep if sent.values.get(name) is not None),

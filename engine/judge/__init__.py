@@ -31,17 +31,17 @@ from engine.judge.clusters import analysis, catch_up, timeline
 from engine.judge.clusters.leadership import leader_changes, split_brain
 from engine.judge.clusters.single_leader import AT_ONCE
 from engine.judge.evidence import Known, gather
-from engine.judge.expectations import clean, in_effect, measured, rollback_details
+from engine.judge.expectations import clean, in_effect, judge_coverage, rollback_details
 from engine.judge.fault_effects.traffic import traffic
 from engine.judge.fault_effects.traffic_signs import own_load
 from engine.judge.headline import headline, only_lost
 from engine.judge.histories import locks as _locks
-from engine.judge.histories.consistency import checked
+from engine.judge.histories.consistency import run_checkers
 from engine.judge.histories.convergence import convergence, looks_of
 from engine.judge.histories.stored_history import check as check
 from engine.judge.journey_outcomes import journeys
 from engine.judge.journey_outcomes.journey_effects import is_of_effect
-from engine.judge.limits import limits, named
+from engine.judge.limits import limits, with_service_name
 from engine.judge.node_states import end_state, ended_by_restart, stopped_nodes
 from engine.judge.recording import Instrument, Recording, load, subject
 from engine.judge.result import Result
@@ -51,7 +51,7 @@ from engine.judge.result_parts.lock_result import Locks
 from engine.records.samples import WRITE, LineTail, Outcome
 from engine.records.verdict import Judgement, Verdict, worst
 from engine.runtime import dictionaries
-from engine.runtime.crash import wording
+from engine.runtime.crash import log_wording_errors
 
 
 @dictionaries.returns_dictionaries
@@ -63,10 +63,10 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     """
     run = load(directory)
     checks, operations = _check_history(run)
-    cluster = analysis.of_data(run, _leader_views(run), checks, operations)
+    cluster = analysis.read_cluster(run, _leader_views(run), checks, operations)
     if cluster and operations:
         operations = analysis.add_shard_losses(operations, cluster.shards)
-    locks = None if power_result.restored(run.faults) else _locks.from_recording(run, cluster)
+    locks = None if power_result.restored_nodes(run.faults) else _locks.from_recording(run, cluster)
     analyze = partial(_analyze, ending, reason, measurements(run), checks, operations, cluster, locks)
     # Checks are in doubt if this host was overloaded or skipped them. At best they succeeded, and at worst they failed.
     doubts = Doubts.of(run, lambda best: analyze(best, Doubts()))
@@ -75,7 +75,7 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
         final = replace(analyze(run, doubts, gap), doubt=doubts.reason)
     at_end = end_state.nodes(run, ending, final.measurements.get("exits", ()), final.failed_starts)
     final = replace(final, nodes_at_end=at_end, test_data=end_state.workload_data(run))
-    with wording("the timeline"):
+    with log_wording_errors("the timeline"):
         final = replace(final, timeline=timeline.from_recording(run, cluster, operations))
     return final
 
@@ -100,7 +100,7 @@ def _analyze(
     instruments = run.instruments
     recoveries = probe_recovery.recoveries(run)
     faults = tuple(
-        ended_by_restart.marked(
+        ended_by_restart.mark_if_ended_by_restart(
             run, traffic(fault, run.flows_of(fault.service), run.ns), collected.get("exits", ())
         )
         for fault in run.faults
@@ -115,23 +115,29 @@ def _analyze(
     views = _leader_views(run)
 
     # Judge the limits that the experiment states, and whether the nodes were restored.
-    stated = probe_recovery.naming_probes(
+    stated = probe_recovery.name_slowest_probes(
         run, limits(run, recoveries, operations, ending, checks), recoveries
     )
-    journey_results, journey_judgements = journeys.judged(run, recoveries, ending)
-    call_results, call_judgements = outgoing_calls.judged(run)
-    traced, arrows, single_call_judgements = call_table.judged(run, collected.get("exits", ()))
+    journey_results, journey_judgements = journeys.judge_journeys(run, recoveries, ending)
+    call_results, call_judgements = outgoing_calls.judge_outgoing_calls(run)
+    traced, arrows, single_call_judgements = call_table.judge_single_calls(run, collected.get("exits", ()))
     stated += [
-        *power_result.judged(faults),
+        *power_result.judge_starts(faults),
         *single_call_judgements,
         *journey_judgements,
         *call_judgements,
         *_judge_steady_states(run, recoveries),
-        *load_command.judged(run),
+        *load_command.judge_load(run),
     ]
     restored = [*([_judge_node_recovery(run, ending)] if run.faults else []), clean(run.faults)]
-    stated, unchecked = ended_by_restart.uncounted(stated, faults), untested.lacking(run)
-    stated, restored = untested.excused(stated, unchecked), untested.excused(restored, unchecked)
+    stated, unchecked = (
+        ended_by_restart.invalidate_recovery_limits(stated, faults),
+        untested.judge_missing_checks(run),
+    )
+    stated, restored = (
+        untested.excuse_failed_recoveries(stated, unchecked),
+        untested.excuse_failed_recoveries(restored, unchecked),
+    )
 
     # Add the impact on users, and excuse the failures that are in doubt.
     draft = users.from_recording(
@@ -156,17 +162,20 @@ def _analyze(
     )
     draft = users.mark_needed_rollbacks(run, draft)
     is_unchecked = draft.user_recovery.service in unchecked
-    stated = [*users.judged(run, users.with_late_work(draft), unchecked=is_unchecked), *stated]
+    stated = [*users.judge_user_limits(run, users.with_late_work(draft), unchecked=is_unchecked), *stated]
     excused = partial(doubts.excused, met=draft)
     stated, restored = excused(stated), excused(restored)
-    stated += analysis.judged(run, cluster, ending, doubts.reason)
+    stated += analysis.judge_cluster(run, cluster, ending, doubts.reason)
     catch_ups = catch_up.measure(run, cluster, views) if ending == "finished" else ()
     restored = [*catch_up.judge_catch_ups(catch_ups, cluster, doubts.reason), *restored]
-    alerting, alert_judgements = _team_alerts.judged(run, doubts.marked(draft))
+    alerting, alert_judgements = _team_alerts.judge_alerts(run, doubts.marked(draft))
     stated, draft = [*alert_judgements, *stated], replace(draft, alerting=alerting)
 
     # Add what was not tested and the evidence, and reach the verdict.
-    coverage = [*([gap or measured(run.gaps, run.at(run.end))] if run.gaps else []), *unchecked.values()]
+    coverage = [
+        *([gap or judge_coverage(run.gaps, run.at(run.end))] if run.gaps else []),
+        *unchecked.values(),
+    ]
     coverage += untested.not_scraped(run)
     *node_recoveries, rollback = restored
     expected = [
@@ -195,14 +204,14 @@ def _analyze(
         doubts.marked(draft), leadership=tuple(views), leader_changes=tuple(leader_changes(views))
     )
     draft = replace(draft, cluster=analysis.with_pause(run, cluster, draft, doubts.reason), locks=locks)
-    draft = replace(draft, outage_parts=analysis.of_failover(run, draft))
+    draft = replace(draft, outage_parts=analysis.split_failover_outage(run, draft))
     draft = users.with_outage_end(run, users.with_late_work(draft))
     rolled_back = rollback.verdict is Verdict.HELD
     summary = "No summary because of an error in chaosboard, but the verdict is valid"
-    with wording("the run in a headline"):
+    with log_wording_errors("the run in a headline"):
         summary = headline(run, draft.recovery, operations, expected, checks, verdict, ending, reason, draft)
     first_errors: tuple[result.Cause, ...] = ()
-    with wording("the first errors"):
+    with log_wording_errors("the first errors"):
         first_errors = tuple(causes(run))
     return replace(
         draft,
@@ -221,7 +230,7 @@ def _analyze(
         split_brain=tuple(split_brain(views)),
         convergence=_convergence(run),
         load=_load_shares(run),
-        application_clients=analysis.of_application_clients(run),
+        application_clients=analysis.read_application_clients(run),
         versions=run.versions,
         settings=run.settings,
         duties=run.duties,
@@ -236,10 +245,10 @@ def _analyze(
         traced_calls=tuple(traced),
         traced_arrows=tuple(arrows),
         failed_starts=tuple(_failed_starts(run)),
-        open_work=tuple(_open_work.measured(run)),
+        open_work=tuple(_open_work.measure_open_work(run)),
         not_running=() if run.faults else _services_not_running(run),
         health_only=tuple(journeys.health_only(run)),
-        own_load=own_load.measured(run),
+        own_load=own_load.measure_own_load(run),
         load_output=load_command.output(run),
         measurements=collected,
     )
@@ -314,7 +323,7 @@ def _judge_steady_states(run: Recording, recoveries: dict[str, list[Recovery]]) 
         worst_so_far = worst_by_subject.get(subject(state))
         if worst_so_far is None or judgement.verdict > worst_so_far.verdict:
             worst_by_subject[subject(state)] = judgement
-    return [named(service, judgement) for service, judgement in worst_by_subject.items()]
+    return [with_service_name(service, judgement) for service, judgement in worst_by_subject.items()]
 
 
 def _counted_checks(checks: list[Judgement], expected: list[Judgement]) -> list[Judgement]:
@@ -393,9 +402,9 @@ def _check_history(run: Recording) -> tuple[list[Judgement], result.Operations |
     name, _ = run.experiment.workload
     if run.zero is None or run.history is None:
         return [Judgement(name, Verdict.UNKNOWN, "the workload never began", "", "unknown")], None
-    checks, operations = checked(run.experiment, run.history, run.at, run.zero)
+    checks, operations = run_checkers(run.experiment, run.history, run.at, run.zero)
     checks = [_locks.with_evidence(run, check) for check in checks]
-    if nodes := power_result.restored(run.faults):  # older files would explain any loss or wrong read
+    if nodes := power_result.restored_nodes(run.faults):  # older files would explain any loss or wrong read
         checks = [
             Judgement(name, Verdict.UNKNOWN, f"{nodes} got the files from before the run", "", "unknown")
         ]

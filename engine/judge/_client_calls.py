@@ -12,7 +12,7 @@ from engine.runtime.clock import NS
 
 
 def as_checks(ops: Samples, errors: Sequence[str], timeout: float, *, fails_over: bool) -> dict[str, Samples]:
-    """The writes and the reads of `ops.bin`, each in the form of one probe's checks.
+    """Returns the writes and the reads of `ops.bin`, each in the form of one probe's checks.
 
     An operation that waited behind others for longer than `timeout` seconds counts as timed out.
     """
@@ -30,7 +30,7 @@ def as_checks(ops: Samples, errors: Sequence[str], timeout: float, *, fails_over
 
 
 def _moved_on(ops: Samples, answered: Flags) -> Flags:
-    """The errors after which the client succeeded on another node. A client library hides these with a retry."""
+    """Marks the errors after which the client succeeded on another node. A library hides these with a retry."""
     client, node = ops["node"] % WRITE, ops["probe"]
     moved = np.zeros(len(ops), bool)
     moved[:-1] = ~answered[:-1] & answered[1:] & (client[:-1] == client[1:]) & (node[:-1] != node[1:])
@@ -38,7 +38,7 @@ def _moved_on(ops: Samples, answered: Flags) -> Flags:
 
 
 def pauses(writes: Flow, usual: Usual, zero: int, injected: int, end: int) -> list[tuple[int, int]]:
-    """The times after `injected` without an acknowledged write that are clearly longer than those before it.
+    """Returns the times after `injected` without an acknowledged write that are clearly longer than before.
 
     A pause that lasts exactly until `end` never ended. One of the last open writes may end it later.
     """

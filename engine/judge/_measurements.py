@@ -20,7 +20,7 @@ log = logging.getLogger(__name__)
 
 
 def measurements(run: Recording) -> Json:
-    """By collector. One that is broken, too slow or not installed keeps what an earlier analysis stored."""
+    """Returns each collector's summary. One that is broken, slow or missing keeps what was stored earlier."""
     summaries: Json = {}
     with suppress(OSError, ValueError):
         summaries |= (state.read(run.directory / "result.json") or {}).get("measurements", {})

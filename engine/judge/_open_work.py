@@ -11,8 +11,11 @@ from engine.runtime.clock import NS
 MAX_DISTANCE = NS  # between a sample and the injection that it stands for
 
 
-def measured(run: Recording) -> Iterator[OpenWork]:
-    """The samples on both sides of an injection must agree. A fault on the store may prevent the second one."""
+def measure_open_work(run: Recording) -> Iterator[OpenWork]:
+    """Yields the work that was open at each injection, by the samples before and after it, which must agree.
+
+    A fault on the store may prevent the second sample.
+    """
     if not run.experiment.burst:
         return
     samples: list[burst_log.Sample] = LineTail(run.directory / burst_log.FILE).read()

@@ -12,8 +12,8 @@ from engine.records.verdict import Verdict
 MIN_OUTAGE = 0.001  # seconds; less is an error of rounding
 
 
-def _writes(met: Result, operations: Operations | None) -> str:
-    """Of the workload, or else of the journey's effect that lost the most."""
+def _lost_writes_clause(met: Result, operations: Operations | None) -> str:
+    """Returns the headline's clause on lost writes: the workload's, or else those of the worst data check."""
     effects = [
         effect for journey in met.journeys for effect in journey.effects if effect.verdict is Verdict.HELD
     ]
@@ -27,11 +27,11 @@ def _writes(met: Result, operations: Operations | None) -> str:
     return f", {text.count(lost, 'lost write') if lost else 'no lost writes'}"
 
 
-def passed(
+def passed_headline(
     run: Recording, met: Result, recovery: Recovery, operations: Operations | None
 ) -> tuple[list[str], str]:
-    """Returns the sentence with ever fewer details, and what follows it."""
-    writes = _writes(met, operations)
+    """Returns versions of a passed run's headline with ever fewer details, and the clause that follows them."""
+    writes = _lost_writes_clause(met, operations)
     if not run.experiment.faults:
         return [f"Stayed in steady state for {text.seconds(run.at(run.end))}"], writes
     late = journey_words.worst(met.journeys)
@@ -52,12 +52,12 @@ def passed(
     if met.impact_basis == users.PROCESS_CHECKS:
         writes += ", impact on users not measured"
     elif why := users.why_unmeasured(run, met):
-        return [_outage(run, recovery)], f", but {why}"
-    return [_outage(run, recovery)], writes
+        return [_describe_outage(run, recovery)], f", but {why}"
+    return [_describe_outage(run, recovery)], writes
 
 
-def _outage(run: Recording, recovery: Recovery) -> str:
-    """How long the service was down, and how long it was allowed to be."""
+def _describe_outage(run: Recording, recovery: Recovery) -> str:
+    """Says how long the service was down, and how long it was allowed to be."""
     state = next((state for state in run.journeys if state.name == recovery.probe), None)
     expect = (
         expect_of_journey(run.experiment, state) if state else expect_of(run.experiment, recovery.service)

@@ -9,33 +9,33 @@ _BEGINNINGS = {"hit ": Cause.NO_HITS, "no effect": Cause.NEVER_ACTIVE}
 
 
 def cause_of_untested(untested: str) -> Cause:
-    """Of a fault, up to 0.2.0."""
+    """Reads why a fault was not tested from the sentence that releases up to 0.2.0 stored."""
     if any(words in untested for words in _CUT_SHORT):
         return Cause.CUT_SHORT
     return next((cause for words, cause in _BEGINNINGS.items() if untested.startswith(words)), Cause.OTHER)
 
 
 def connections_hit(effect: str) -> int:
-    """Of a fault, up to 0.3.0."""
+    """Reads how many connections a fault hit from the sentence that releases up to 0.3.0 stored."""
     hits = re.search(r"hit ([\d,]+) connection", effect)
     return int(hits[1].replace(",", "")) if hits else 0
 
 
 def hit_nothing(effect: str) -> bool:
-    """Of a fault, up to 0.3.0."""
+    """Reads whether a fault had nothing to hit from the sentence that releases up to 0.3.0 stored."""
     return effect == "nothing to hit"
 
 
 def is_out_of_time(stopped: str) -> bool:
-    """Of the tries of single calls, up to 0.3.0."""
+    """Reads whether the tries of single calls ran out of time from the sentence stored up to 0.3.0."""
     return "time ran out" in stopped
 
 
 def why_unexpected(why: str) -> str:
-    """Of a finding about a queue, up to 0.3.0."""
+    """Reads why a queue's value was unexpected from the sentence that releases up to 0.3.0 stored."""
     return why.removeprefix("it came out, and ")
 
 
 def without_margin(measured: str) -> str:
-    """Of a recovery time, up to 0.4.0."""
+    """Removes the ± margin that releases up to 0.4.0 stored with a recovery time."""
     return re.sub(r" ± [\d.]+\s\w+", "", measured)

@@ -17,7 +17,7 @@ SLACK = 0.5  # seconds by which a fault may be shorter than planned
 
 
 def alerts_of(run: Recording) -> list[Alert]:
-    """In the order in which they fired. One that is no longer muted begins anew."""
+    """Returns the run's alerts in the order in which they fired. One that is no longer muted begins anew."""
     alerts: list[Alert] = []
     for event in (event for event in run.events if event.kind == "note"):
         if "alert" in event.data:  # of a run without an expectation
@@ -32,11 +32,11 @@ def alerts_of(run: Recording) -> list[Alert]:
                     Alert(change["name"], event.at, None, change["labels"], muted, change["expected"])
                 )
         elif change := event.data.get("delivery"):
-            alerts = [_delivered(alert, change, event.at) for alert in alerts]
+            alerts = [_apply_delivery(alert, change, event.at) for alert in alerts]
     return sorted(alerts, key=lambda alert: alert.fired_at)
 
 
-def _delivered(alert: Alert, change: Json, at: float) -> Alert:
+def _apply_delivery(alert: Alert, change: Json, at: float) -> Alert:
     if alert.labels != change["labels"] or alert.resolved_at is not None:
         return alert
     return replace(
@@ -49,14 +49,14 @@ def _delivered(alert: Alert, change: Json, at: float) -> Alert:
     )
 
 
-def judged(run: Recording, met: Result) -> tuple[Alerting | None, list[Judgement]]:
-    """`met` has the faults and what users met."""
+def judge_alerts(run: Recording, met: Result) -> tuple[Alerting | None, list[Judgement]]:
+    """Returns the run's alerts and the judgements on them. `met` has the faults and the impact on users."""
     expect, alerts = run.experiment.expect, alerts_of(run)
     if not alerts and not expect.is_about_alerts:
         return None, []
     injected = alert_result.injected_at(met)
     new = [alert for alert in alerts if alert.fired_at > injected]
-    deciding = alert_result.deciding(alerts, injected)
+    deciding = alert_result.deciding_alert(alerts, injected)
     first = deciding if deciding and not deciding.muted else None
     sent_at = first.delivery_at if first and first.delivery == delivery.SENT else None
     alerting = Alerting(
@@ -67,10 +67,10 @@ def judged(run: Recording, met: Result) -> tuple[Alerting | None, list[Judgement
         has_unrelated=_source(run).get("has_unrelated", False),
     )
     if expect.no_alerts:
-        return alerting, [_none_fired(run, met, alerts, injected)]
+        return alerting, [_judge_no_alerts(run, met, alerts, injected)]
     if expect.alert_within is None:
         return alerting, []
-    judgement = _fired(run, met, alerts, injected, expect.alert_within)
+    judgement = _judge_expected_alert(run, met, alerts, injected, expect.alert_within)
     is_unheard = judgement.verdict is Verdict.VIOLATED and all(map(alert_result.why_not_sent, new))
     down = _down_for(met)
     if is_unheard and down > (expect.users_recover_within or expect.alert_within):
@@ -81,11 +81,13 @@ def judged(run: Recording, met: Result) -> tuple[Alerting | None, list[Judgement
     return alerting, [judgement]
 
 
-def _fired(run: Recording, met: Result, alerts: Sequence[Alert], injected: float, within: float) -> Judgement:
+def _judge_expected_alert(
+    run: Recording, met: Result, alerts: Sequence[Alert], injected: float, within: float
+) -> Judgement:
     expect, limit = run.experiment.expect, text.limit(within, "duration")
-    expected = f"≤ {limit}{_with(expect)}"
-    first, end = alert_result.deciding(alerts, injected), injected + within
-    own = _of_alert(first, injected, within, expected) if first else None
+    expected = f"≤ {limit}{_labels_clause(expect)}"
+    first, end = alert_result.deciding_alert(alerts, injected), injected + within
+    own = _judge_alert_time(first, injected, within, expected) if first else None
     if own and own.verdict is Verdict.HELD:
         return own
     if why := _why_unknown(run, met, alerts, injected, end) or _why_unconfirmed(run, alerts, injected, end):
@@ -93,7 +95,7 @@ def _fired(run: Recording, met: Result, alerts: Sequence[Alert], injected: float
     needs_more_time = first and first.delivery in (delivery.WAITING, delivery.ENDED)
     if own and not needs_more_time:
         return own
-    needed, lasted = max(within, expect.alert_for or 0.0), _lasted(run, met)
+    needed, lasted = max(within, expect.alert_for or 0.0), _visible_duration(run, met)
     if lasted < needed - SLACK:
         waiter = "a route" if first else "a rule"
         why = (
@@ -113,7 +115,7 @@ def _fired(run: Recording, met: Result, alerts: Sequence[Alert], injected: float
     )
 
 
-def _of_alert(alert: Alert, injected: float, within: float, expected: str) -> Judgement:
+def _judge_alert_time(alert: Alert, injected: float, within: float, expected: str) -> Judgement:
     line, at = f"Alert {alert.name} {alert_result.story(alert, injected)}", alert_result.counts_at(alert)
     if at is None:
         late = ", but not in time" if alert.delivery == delivery.UNCONFIRMED else ""
@@ -126,20 +128,22 @@ def _of_alert(alert: Alert, injected: float, within: float, expected: str) -> Ju
     )
 
 
-def _none_fired(run: Recording, met: Result, alerts: Sequence[Alert], injected: float) -> Judgement:
+def _judge_no_alerts(run: Recording, met: Result, alerts: Sequence[Alert], injected: float) -> Judgement:
     expect = run.experiment.expect
-    expected = f"none{_with(expect)}"
+    expected = f"none{_labels_clause(expect)}"
     fired = [alert for alert in alerts if alert.expected and alert.fired_at > injected]
     if fired and (met.faults or not run.experiment.faults):
         line = f"Unexpected alert {fired[0].name} fired after {text.seconds(fired[0].fired_at - injected)}"
         return Judgement(NO_ALERT, Verdict.VIOLATED, line, expected, text.count(len(fired), "alert"))
     if why := _why_unknown(run, met, alerts, injected, run.at(run.end)):
         return replace(not_tested(ALERT, why, expected), name=NO_ALERT)
-    return Judgement(NO_ALERT, Verdict.HELD, text.capitalize(_no_alert(run, _with(expect))), expected, "none")
+    return Judgement(
+        NO_ALERT, Verdict.HELD, text.capitalize(_no_alert(run, _labels_clause(expect))), expected, "none"
+    )
 
 
 def _why_unknown(run: Recording, met: Result, alerts: Sequence[Alert], start: float, end: float) -> str:
-    """Why an alert between these two times could have gone unseen; "" where it could not."""
+    """Returns why an alert between these two times could have gone unseen, or "" if it could not."""
     source = _source(run)
     if not source or met.ending != "finished" or (run.experiment.faults and not met.faults):
         return "the run ended early"
@@ -179,8 +183,8 @@ def _no_alert(run: Recording, condition: str = "") -> str:
     return f"no {'matching ' if _source(run).get('has_unrelated') else ''}alert{condition} fired"
 
 
-def _lasted(run: Recording, met: Result) -> float:
-    """For how long monitoring could see the first fault. Its outage may be longer than the fault itself."""
+def _visible_duration(run: Recording, met: Result) -> float:
+    """Returns the seconds for which monitoring could see the first fault, or its outage if that is longer."""
     if not met.faults:
         return 0.0
     fault = min(met.faults, key=lambda each: each.injected_at)
@@ -189,12 +193,12 @@ def _lasted(run: Recording, met: Result) -> float:
 
 
 def _down_for(met: Result) -> float:
-    """The longest time without a pause for which users got errors or no answer."""
+    """Returns the longest unbroken time, in seconds, for which users got errors or no answer."""
     if met.impact not in ("errors", "down") or not met.users or met.users.recovery.in_doubt:
         return 0.0
     longest = met.users.recovery.worst_outage
     return min(met.users.failures_lasted, met.users.failures_lasted if longest is None else longest)
 
 
-def _with(expect: Expect) -> str:
+def _labels_clause(expect: Expect) -> str:
     return f" with {labels.line(dict(expect.alert_labels))}" if expect.alert_labels else ""

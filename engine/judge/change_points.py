@@ -54,7 +54,7 @@ def advance(shift: Shift | None, series: Sequence[Sample], floor: float) -> Shif
     `floor` is the smallest difference that matters.
     """
     if shift is None:
-        return _detect(series, floor)
+        return _detect_shift(series, floor)
     last, since = series[-1], [sample for sample in series if sample.run >= shift.run]
     has_lasted, is_back = len(since) > LASTING, shift.progress(last.value) < NEAR
     if shift.worse and is_back:
@@ -62,11 +62,11 @@ def advance(shift: Shift | None, series: Sequence[Sample], floor: float) -> Shif
             return shift
         return Shift(last.run, shift.after, last.value, has_lasted)
     if shift.worse or (shift.follows_level and has_lasted):
-        found = _detect(since, floor)
+        found = _detect_shift(since, floor)
     else:  # the outlier stays part of the spread, so that an erratic service is not worse every few days
-        found = _detect(series, floor)
+        found = _detect_shift(series, floor)
         if found and not found.worse:
-            found = _detect(since, floor)
+            found = _detect_shift(since, floor)
     return found or (None if is_back else shift)
 
 
@@ -76,9 +76,9 @@ def is_worse(before: Sample, after: Sample, allowed: float) -> bool:
 
 
 def differ(before: Sample, after: Sample, floor: float) -> bool:
-    """Whether the difference would matter, if more runs confirmed it."""
+    """Returns whether the difference between two samples would matter, if more runs confirmed it."""
     low, high = sorted((before._replace(error=after.error), after), key=lambda sample: sample.value)
-    return is_worse(low, high, _least(low.value, floor))
+    return is_worse(low, high, _smallest_change(low.value, floor))
 
 
 def suspect(series: Sequence[Sample], floor: float) -> Shift | None:
@@ -96,7 +96,7 @@ def _values(series: Sequence[Sample]) -> list[float]:
     return [sample.value for sample in series]
 
 
-def _least(level: float, floor: float) -> float:
+def _smallest_change(level: float, floor: float) -> float:
     return max(floor, min(MIN_SHARE * level, LARGE * floor))
 
 
@@ -105,7 +105,7 @@ def _count_noise(one: float, other: float) -> float:
     return 2 * sqrt(one + other) if one and other else 0.0
 
 
-def _detect(series: Sequence[Sample], floor: float) -> Shift | None:
+def _detect_shift(series: Sequence[Sample], floor: float) -> Shift | None:
     values, certain = _values(series), [sample.at_least for sample in series]
     for length in range(1, min(MAX_STREAK + 1, len(series))):
         # Of a value in doubt, the end that speaks against a change counts.
@@ -119,12 +119,12 @@ def _detect(series: Sequence[Sample], floor: float) -> Shift | None:
         if series[-1].is_count:
             distance -= _count_noise(usual, median(streak))
         level = min(usual, *streak)
-        if distance <= _least(level, floor):
+        if distance <= _smallest_change(level, floor):
             if len(series) > 2 * MAX_STREAK:  # no streak is long enough to have moved this median
                 break
             continue
         caution = 1 + 3 / len(earlier)  # few runs say little about their spread
-        is_clear = distance > caution * _least(level, floor)
+        is_clear = distance > caution * _smallest_change(level, floor)
         is_large = distance > LARGE * floor
         beyond = distance - max(0.0, *(sign * (value - usual) for value in certain[:-length]))
         if beyond > JUMP * floor and level + distance > JUMP_FACTOR * level:
@@ -159,13 +159,13 @@ def _outlier_bound(earlier: Sequence[float], sign: int) -> float:
 
 
 def _are_apart(earlier: Sequence[float], streak: Sequence[float]) -> bool:
-    """Whether the gap between the two groups is much wider than either of them."""
+    """Returns whether the gap between the two groups is much wider than either of them."""
     gap = max(min(streak) - max(earlier), min(earlier) - max(streak))
     return gap > 2 * max(max(group) - min(group) for group in (earlier, streak))
 
 
 def _is_rare(earlier: Sequence[float], streak: Sequence[float], sign: int) -> bool:
-    """Whether runs in random order would hardly ever end in this streak."""
+    """Returns whether runs in random order would hardly ever end in this streak."""
     nearest, length = min(sign * value for value in streak), len(streak)
     as_far = sum(sign * value >= nearest for value in earlier)
     return comb(as_far + length, length) / comb(len(earlier) + length, length) < MAX_CHANCE

@@ -51,15 +51,17 @@ def gather(run: Recording, known: Known, ending: str, reason: str) -> tuple[list
     parts: Mapping[str, Sequence[Judgement]]
     if not run.started(ending):
         refusal = (
-            [_untested("instruments", text.capitalize(first_sentence(reason)))] if ending == "failed" else []
+            [_untested_judgement("instruments", text.capitalize(first_sentence(reason)))]
+            if ending == "failed"
+            else []
         )
         return [_summary(kind, refusal if kind == "instruments" else ()) for kind in EXPECTED], []
     finished, promises = ending == "finished", _expectation_evidence(run, known)
     parts = {
         "instruments": [
             _probes_worked(run),
-            *journeys.proven(run),
-            *workload_recovery.worked(run),
+            *journeys.judge_data_checks(run),
+            *workload_recovery.judge_baseline(run),
             *_unmet(known.coverage),
         ],
         "effect": _effect_evidence(run, known.faults),
@@ -83,7 +85,9 @@ def _unmet(parts: Sequence[Judgement]) -> list[Judgement]:
 
 def _effect_evidence(run: Recording, faults: Sequence[Fault]) -> list[Judgement]:
     """Returns the judgements on whether each fault took effect at its target."""
-    return effects(run, faults) if run.experiment.faults else [_passed("effect", "no faults planned")]
+    return (
+        effects(run, faults) if run.experiment.faults else [_passed_judgement("effect", "no faults planned")]
+    )
 
 
 def _expectation_evidence(run: Recording, known: Known) -> list[Judgement]:
@@ -93,9 +97,9 @@ def _expectation_evidence(run: Recording, known: Known) -> list[Judgement]:
     return [
         *known.stated,
         *(check for check in known.checks if check.name not in stated_names),
-        *single_leader.never_two(run, known.views, split_brain(known.views)),
-        *workload_recovery.resumed_in_time(run),
-        *workload_recovery.read_at_end(run),
+        *single_leader.judge_single_leader(run, known.views, split_brain(known.views)),
+        *workload_recovery.judge_write_pause(run),
+        *workload_recovery.judge_final_read(run),
         *known.excused(probe_recovery.brought_down(run)),
     ]
 
@@ -105,10 +109,10 @@ def _recovery_evidence(run: Recording, known: Known) -> list[Judgement]:
     failing = [judgement for judgement in known.stated if judgement.measured in (NOT_RECOVERED, END_IN_DOUBT)]
     failing += known.excused(probe_recovery.steady_at_end(run, known.recoveries))
     counts = {"probe": len(run.experiment.steady_state), "journey": len(run.journeys)}
-    steady = _passed(
+    steady = _passed_judgement(
         "recovery", f"{text.join([text.count(n, noun) for noun, n in counts.items() if n])} in steady state"
     )
-    return [*(failing or [steady]), *workload_recovery.recovered(run)]
+    return [*(failing or [steady]), *workload_recovery.judge_recovery(run)]
 
 
 def _restoration_evidence(run: Recording, known: Known) -> list[Judgement]:
@@ -118,10 +122,10 @@ def _restoration_evidence(run: Recording, known: Known) -> list[Judgement]:
     rolled_back = f"{text.count(len(run.faults), 'fault')} rolled back; nodes work as before"
     problems = _unmet([*reversed(known.restored), *known.excused(down)])
     return [
-        *(problems or [_passed("restored", rolled_back)]),
-        *single_leader.as_many_as_before(run, known.views),
-        *workload_recovery.removed(run),
-        *power_result.moved_back(run.events),
+        *(problems or [_passed_judgement("restored", rolled_back)]),
+        *single_leader.judge_leaders_restored(run, known.views),
+        *workload_recovery.judge_data_removal(run),
+        *power_result.judge_move_back(run.events),
     ]
 
 
@@ -145,12 +149,12 @@ def _summary(kind: str, parts: Sequence[Judgement]) -> Judgement:
     return Judgement(kind, verdict, figure, EXPECTED[kind], figure)
 
 
-def _passed(kind: str, figure: str) -> Judgement:
+def _passed_judgement(kind: str, figure: str) -> Judgement:
     """Returns a passed judgement of that kind of evidence, which shows the figure."""
     return Judgement(kind, Verdict.HELD, figure, EXPECTED[kind], figure)
 
 
-def _untested(kind: str, why: str) -> Judgement:
+def _untested_judgement(kind: str, why: str) -> Judgement:
     """Returns an inconclusive judgement for a kind of evidence that the recording lacks."""
     return Judgement(kind, Verdict.UNKNOWN, why, EXPECTED[kind], NOT_TESTED)
 
@@ -162,8 +166,10 @@ def _probes_worked(run: Recording) -> Judgement:
     for name, readings in run.readings.items():
         before = readings.good[readings.scheduled < run.first_injection]
         if len(before) and not before.any():
-            return _untested("instruments", f"{run.label(name) or name} never succeeded in the baseline")
+            return _untested_judgement(
+                "instruments", f"{run.label(name) or name} never succeeded in the baseline"
+            )
         good, total = good + int(before.sum()), total + len(before)
     if not total:
-        return _passed("instruments", "each probe succeeded in the preflight")
-    return _passed("instruments", f"{good:,} of {text.count(total, 'check')} succeeded")
+        return _passed_judgement("instruments", "each probe succeeded in the preflight")
+    return _passed_judgement("instruments", f"{good:,} of {text.count(total, 'check')} succeeded")

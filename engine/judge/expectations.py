@@ -9,7 +9,7 @@ from engine.experiment import Experiment
 from engine.experiment.objectives import Objectives
 from engine.experiment.tolerance import Comparison
 from engine.formats import text
-from engine.formats.text import shown
+from engine.formats.text import display_word
 from engine.judge.availability.readings import Readings
 from engine.judge.availability.recovery import Recovery, measures
 from engine.judge.result import Fault, Gap, Operations
@@ -127,7 +127,7 @@ def _judge_recovery_time(
         return judgement(Verdict.HELD, f"Recovered in {measured}", measured)
     may_have_met_limit_between_checks = uncertainty > LOW_RATE and took - uncertainty <= limit
     if may_have_met_limit_between_checks:
-        return timed("recovers", "Recovery took", took, limit, uncertainty)
+        return judge_duration("recovers", "Recovery took", took, limit, uncertainty)
     return judgement(Verdict.VIOLATED, f"Recovery took {measured} (limit {limit_text})", measured)
 
 
@@ -142,10 +142,10 @@ def _judge_recovery_after_rollback(recoveries: Sequence[Recovery], limit: float,
             name, Verdict.VIOLATED, "Not recovered after rollback", f"≤ {limit_text}", NOT_RECOVERED
         )
     uncertainty = max(recovery.held_back for recovery in recoveries) / 1e9
-    return timed(name, "Recovery after rollback took", max(times) / 1e9, limit, uncertainty)
+    return judge_duration(name, "Recovery after rollback took", max(times) / 1e9, limit, uncertainty)
 
 
-def timed(name: str, what: str, took: float, limit: float, uncertainty: float = 0.0) -> Judgement:
+def judge_duration(name: str, what: str, took: float, limit: float, uncertainty: float = 0.0) -> Judgement:
     """Judges a time against its limit, in seconds. The headline begins with the words in `what`.
 
     The time may be too long by `uncertainty`. If the limit lies within that range, the verdict is inconclusive.
@@ -174,7 +174,7 @@ def _judge_time_to_detect(recoveries: Sequence[Recovery], limit: float) -> Judge
     if not times:
         why = "Detection not tested: stayed in steady state"
         return Judgement("detects", Verdict.UNKNOWN, why, f"≤ {limit_text}", "nothing to detect")
-    return timed("detects", "Detected after", max(times) / 1e9, limit)
+    return judge_duration("detects", "Detected after", max(times) / 1e9, limit)
 
 
 def _judge_bound(bound: Comparison, values: list[float | None]) -> Judgement:
@@ -251,20 +251,20 @@ def clean(faults: Sequence[Fault]) -> Judgement:
         return Judgement("clean", Verdict.HELD, "No faults injected", expected, "no faults")
     state = undo.worst_state(fault.state for fault in faults)
     if state == "clean":
-        return Judgement("clean", Verdict.HELD, "All faults rolled back", expected, shown(state))
+        return Judgement("clean", Verdict.HELD, "All faults rolled back", expected, display_word(state))
     has_failed = state == "stuck"
     unclean = (fault for fault in faults if fault.state != "clean")
     remaining = next(fault for fault in unclean if fault.state == "stuck" or not has_failed)
     where = f"on {text.join(remaining.nodes)}" if remaining.nodes else ""
     if has_failed:
         line = f"Rollback failed: {remaining.name} active {where}".strip()
-        return Judgement("clean", Verdict.VIOLATED, line, expected, shown(state))
+        return Judgement("clean", Verdict.VIOLATED, line, expected, display_word(state))
     return Judgement(
         "clean",
         Verdict.UNKNOWN,
         f"Rollback not verified: {remaining.name} {where}".strip(),
         expected,
-        shown(state),
+        display_word(state),
     )
 
 
@@ -274,7 +274,7 @@ def in_effect(fault: Fault) -> Judgement:
     return Judgement("in effect", Verdict.UNKNOWN, why, "faults in effect until their end", fault.untested)
 
 
-def measured(gaps: Sequence[Gap], duration: float) -> Judgement:
+def judge_coverage(gaps: Sequence[Gap], duration: float) -> Judgement:
     """Judges whether enough of the run has checks, since a gap is no evidence of a steady state."""
     unmeasured = sum(gap.to - gap.from_ for gap in gaps)
     expected = f"checks for at least {text.share(MIN_MEASURED)} of the run"
@@ -289,5 +289,5 @@ def rollback_details(faults: Sequence[Fault]) -> str:
     """Words the faults that were left behind, or else what the system showed after the rollbacks."""
     remaining = [fault for fault in faults if fault.state != "clean"]
     if remaining:
-        return "; ".join(f"{fault.line}: {shown(fault.state)}, {fault.text}" for fault in remaining)
+        return "; ".join(f"{fault.line}: {display_word(fault.state)}, {fault.text}" for fault in remaining)
     return "; ".join(dict.fromkeys(fault.text for fault in faults if fault.text)) or "no faults injected"

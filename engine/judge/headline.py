@@ -6,7 +6,7 @@ from dataclasses import replace
 from engine import alerts
 from engine.formats import text
 from engine.judge import users
-from engine.judge._passed_headline import passed
+from engine.judge._passed_headline import passed_headline
 from engine.judge.clusters import analysis
 from engine.judge.expectations import NOT_RECOVERED, lost_writes
 from engine.judge.histories import locks
@@ -105,7 +105,9 @@ def headline(
     if verdict is Verdict.VIOLATED:
         violations, suffix = _violations(run, operations, expected, counted), _early_end_suffix(run, ending)
         if met.locks and violations[0][0] == "lock":
-            return _first_that_fits(locks.failed(run, met, met.locks, checks[0]), suffix, CLUSTER_LENGTH)
+            return _first_that_fits(
+                locks.failed_headlines(run, met, met.locks, checks[0]), suffix, CLUSTER_LENGTH
+            )
         if sentences := _failed_workload_headlines(run, met, operations, [rank for rank, _ in violations]):
             return _first_that_fits(sentences, suffix, CLUSTER_LENGTH)
         return _failed_headline(run, met, violations, suffix)
@@ -117,11 +119,11 @@ def headline(
             length=CLUSTER_LENGTH if met.cluster else HEADLINE_LENGTH,
         )
     if met.locks and _leads_with_lock(met, counted):
-        line = _first_that_fits(locks.passed(run, met, met.locks), length=CLUSTER_LENGTH)
+        line = _first_that_fits(locks.passed_headlines(run, met, met.locks), length=CLUSTER_LENGTH)
     elif met.cluster and run.faults and _leads_with_writes(met):
         line = _first_that_fits(analysis.sentences(run, met.cluster, operations), length=CLUSTER_LENGTH)
     else:
-        line = _first_that_fits(*passed(run, met, recovery, operations))
+        line = _first_that_fits(*passed_headline(run, met, recovery, operations))
     return _with_alert(line, met) if run.experiment.expect.alert_within else line
 
 
@@ -149,7 +151,7 @@ def _leads_with_writes(result: Result) -> bool:
 def _with_alert(line: str, result: Result) -> str:
     """Adds to a passed run's headline when the expected alert fired or was sent."""
     if not result.alerting or not (
-        alert := alert_result.deciding(result.alerting.alerts, alert_result.injected_at(result))
+        alert := alert_result.deciding_alert(result.alerting.alerts, alert_result.injected_at(result))
     ):
         return line
     if result.alerting.sent_after is not None:
@@ -159,7 +161,7 @@ def _with_alert(line: str, result: Result) -> str:
     return _first_that_fits([f"{line}, and an alert {fact}", f"An alert {fact}"])
 
 
-def missed(result: Result) -> list[Judgement]:
+def failed_judgements(result: Result) -> list[Judgement]:
     """Returns the expectations and checks that failed the run, the worst first."""
     named = {judgement.name for judgement in result.expectations}
     ranked = [(rank_of(judgement), judgement) for judgement in result.expectations]
@@ -183,7 +185,7 @@ def reasons(result: Result) -> list[str]:
     """Returns the limits that a failed run missed, or the evidence that an inconclusive one lacks."""
     if result.verdict is Verdict.VIOLATED:
         repeated = set(repeated_judgements(result.journeys))
-        distinct = (each for each in missed(result) if each.name not in repeated)
+        distinct = (each for each in failed_judgements(result) if each.name not in repeated)
         return list(dict.fromkeys(_with_limit(_as_sentence(each, result)) for each in distinct))
     if result.verdict is Verdict.UNKNOWN and result.ending == "finished":
         unknown = _inconclusive([*result.expectations, *result.checks])

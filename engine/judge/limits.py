@@ -87,7 +87,7 @@ def limits(
         if is_target:
             of_service += cluster_limits(run, expect)
             of_service += [] if expect.crashes is None else [crashes(run, expect.crashes)]
-        judgements += [named(service, judgement) for judgement in of_service]
+        judgements += [with_service_name(service, judgement) for judgement in of_service]
     # DEPENDENTS is a placeholder, which remains in `watch` only if no service depends on the target.
     if any(watch.service == DEPENDENTS and watch.expect for watch in run.experiment.watch or ()):
         why = f"no service depends on {run.target.name}"
@@ -108,7 +108,7 @@ def _is_judged_by_others(run: Recording) -> bool:
     return checks_only_processes and len(run.instruments) > len(target_probes)
 
 
-def named(service: str, judgement: Judgement) -> Judgement:
+def with_service_name(service: str, judgement: Judgement) -> Judgement:
     """Puts the name of a watched service before the judgement's name and headline. The target's stay unchanged."""
     if not service:
         return judgement

@@ -4,7 +4,7 @@ import signal
 from typing import TypedDict, cast
 
 from engine.formats import text
-from engine.host.commands import ending
+from engine.host.commands import describe_exit
 from engine.judge.recording import Recording
 from engine.records.verdict import Judgement, Verdict
 from engine.state import read
@@ -26,40 +26,40 @@ class Recorded(TypedDict, total=False):
 
 
 def output(run: Recording) -> str:
-    """The end of what the command printed."""
-    return _recorded(run).get("output", "")
+    """Returns the end of what the load command printed."""
+    return _read_record(run).get("output", "")
 
 
-def judged(run: Recording) -> list[Judgement]:
-    """None without a load command. It passes only if it also ran during each fault."""
+def judge_load(run: Recording) -> list[Judgement]:
+    """Judges the load command, if there is one. It passes only if it also ran during each fault."""
     if run.experiment.load is None:
         return []
-    program, recorded = run.experiment.load.program, _recorded(run)
+    program, recorded = run.experiment.load.program, _read_record(run)
 
-    def untested(why: str) -> list[Judgement]:
+    def inconclusive(why: str) -> list[Judgement]:
         return [Judgement(NAME, Verdict.UNKNOWN, f"Load not tested: {why}", EXPECTED, "not tested")]
 
     if (status := recorded.get("status")) is None:
-        return untested(f"the run ended before {program}")
+        return inconclusive(f"the run ended before {program}")
     if recorded["interrupted"] and (status < 0 or status in INTERRUPTED):
-        return untested(f"{program} had to be interrupted; shorten it, or raise `wait`")
+        return inconclusive(f"{program} had to be interrupted; shorten it, or raise `wait`")
     if status < 0:
-        return untested(f"{program} ended by {ending(status)}")
+        return inconclusive(f"{program} ended by {describe_exit(status)}")
     if status:
         return [
             Judgement(
                 NAME,
                 Verdict.VIOLATED,
-                f"Load failed: {program} ended with {ending(status)}",
+                f"Load failed: {program} ended with {describe_exit(status)}",
                 EXPECTED,
-                ending(status),
+                describe_exit(status),
             )
         ]
     at = run.at(recorded["ended"])
     if any(at < (fault.injected_at + (fault.healing_at or fault.injected_at)) / 2 for fault in run.faults):
-        return untested(f"{program} ended after {text.seconds(at)}, before the faults were over")
+        return inconclusive(f"{program} ended after {text.seconds(at)}, before the faults were over")
     return [Judgement(NAME, Verdict.HELD, f"{program} ended with {EXPECTED}", EXPECTED, EXPECTED)]
 
 
-def _recorded(run: Recording) -> Recorded:
+def _read_record(run: Recording) -> Recorded:
     return cast("Recorded", read(run.directory / FILE) or {})

@@ -17,7 +17,7 @@ from engine.history import read as read_history
 from engine.journeys import recorded
 from engine.judge import _client_calls
 from engine.judge.availability.node_recovery import Lane, lanes
-from engine.judge.availability.readings import Readings, of_node, of_operations, readings
+from engine.judge.availability.readings import Readings, node_readings, operation_readings, readings
 from engine.judge.availability.recovery import in_time
 from engine.judge.availability.workload_flow import Flow, Usual, flows, usual_flows
 from engine.judge.fault_effects.traffic import OPERATIONS
@@ -118,7 +118,7 @@ class Recording:
     @cached_property
     def faults(self) -> list[Fault]:
         events = [event for event in self.events if event.kind in ("fault", "note")]
-        return [fault_ends.added(fault, events, self.target.name) for fault in faults_of(events)]
+        return [fault_ends.add_real_end(fault, events, self.target.name) for fault in faults_of(events)]
 
     def faults_on(self, service: str = "") -> list[Fault]:
         """Returns the faults on the nodes of one watched service, or else of the target."""
@@ -140,7 +140,7 @@ class Recording:
             return self.flows
         service_lanes = [lane for lane in self.lanes if lane.service == service]
         first = (lane for lane in service_lanes if lane.probe == service_lanes[0].probe)
-        return {lane.node_name: of_node(self.samples, lane.node, lane.probe) for lane in first}
+        return {lane.node_name: node_readings(self.samples, lane.node, lane.probe) for lane in first}
 
     @cached_property
     def windows(self) -> list[Window]:
@@ -214,7 +214,7 @@ class Recording:
     @cached_property
     def journeys(self) -> tuple[JourneyState, ...]:
         """Returns what is measured of each journey. A journey is a series of requests that acts as a user."""
-        return journeys.states(self.experiment)
+        return journeys.journey_states(self.experiment)
 
     @cached_property
     def instruments(self) -> tuple[Instrument, ...]:
@@ -229,7 +229,7 @@ class Recording:
     @cached_property
     def passes(self) -> samples.Samples:
         """Returns the measured passes from the start of the baseline to the end. A pass is one execution of a journey."""
-        raw = recorded.measured(self.all_passes)
+        raw = recorded.measured_passes(self.all_passes)
         start = self.end if self.zero is None else self.zero
         return raw[(raw["scheduled"] >= start) & (raw["scheduled"] < self.end)]
 
@@ -256,8 +256,8 @@ class Recording:
     @cached_property
     def flows(self) -> dict[str, Readings]:
         """Returns the checks of each of the target's nodes by its name, and the workload's operations under OPERATIONS."""
-        flows = {node.name: of_node(self.samples, i) for i, node in enumerate(self.target.nodes)}
-        return flows if self.history is None else {**flows, OPERATIONS: of_operations(self.history)}
+        flows = {node.name: node_readings(self.samples, i) for i, node in enumerate(self.target.nodes)}
+        return flows if self.history is None else {**flows, OPERATIONS: operation_readings(self.history)}
 
     @cached_property
     def readings(self) -> dict[str, Readings]:
@@ -285,7 +285,10 @@ class Recording:
         return checks
 
     def _own_waits_for(self, checks: Readings | None) -> list[tuple[int, int]]:
-        """Leaves out each wait in whose first half the checks failed and recovered: it did not cause those failures."""
+        """Returns those of `own_waits` that may have kept the checks from recovering.
+
+        It leaves out a wait in whose first half they failed and recovered: it did not cause those failures.
+        """
         if checks is None:
             return self.own_waits
         waits = []

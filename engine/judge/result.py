@@ -110,14 +110,14 @@ class Cause(JsonObject):
 
     @property
     def subject(self) -> str:
-        """`GET /books on b1`, `Writes`."""
+        """Returns what failed, such as `GET /books on b1` or `Writes`."""
         if self.journey:
             return f"Journey {self.what}"
         return f"{self.what} on {self.node}" if self.node else text.capitalize(self.what)
 
     @property
     def circumstance(self) -> str:
-        """`during pause a1`, `after pause a1`."""
+        """Returns when it failed, such as `during pause a1` or `after pause a1`."""
         return (
             f"{'during' if self.fault_active else 'after'} {self.fault}" if self.fault else "without a fault"
         )
@@ -226,7 +226,7 @@ class Load(JsonObject):
 
     @property
     def balanced(self) -> tuple[NodeLoad, ...]:
-        """`nodes`, unless they only show which nodes the clients of the workload chose."""
+        """Returns `nodes`, or none if they only show which nodes the workload's clients chose."""
         return () if self.known_by == "workload" else self.nodes
 
 
@@ -264,7 +264,7 @@ class Operations(JsonObject):
 
     @property
     def overwritten(self) -> int:
-        """Acknowledged writes that the last reads could not show."""
+        """Returns how many acknowledged writes were overwritten, so that the last reads can't show them."""
         return 0 if self.checked is None else (self.acknowledged or 0) - self.checked
 
 
@@ -410,7 +410,7 @@ class Result(JsonObject):
 
     @property
     def user_recovery(self) -> Recovery:
-        """The recovery time, time to detect and availability that stand for the whole run."""
+        """Returns the recovery figures that stand for the whole run: the users', if they were measured."""
         return self.users.recovery if self.users else self.recovery
 
     @property
@@ -431,7 +431,7 @@ class Result(JsonObject):
 
     @property
     def slower_for(self) -> str:
-        """`slower for 10.2 s`, if that is all that users noticed."""
+        """Returns words such as `slower for 10.2 s` if that is all that users noticed, or else ""."""
         is_only_slow = self.impact == "slower" and not self.impact_basis
         took = self.users.slow_time if self.users and is_only_slow else 0.0
         return f"slower for {text.seconds(took)}" if took else ""

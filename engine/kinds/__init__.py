@@ -92,7 +92,7 @@ class Failover(NamedTuple):
 
     @classmethod
     def by(cls, seconds: float, setting: str, value: float | None) -> "Failover":
-        """Adds the value of the setting to its name, if it was read."""
+        """Builds a failover whose setting is named with its value, if that was read."""
         return cls(seconds, setting if value is None else f"{setting} ({value:.10g})")
 
 
@@ -231,7 +231,7 @@ class Kind:
                 raise TypeError(f"{name} is not a fact of a kind; {suggest(name, facts)}")
 
     def read_url(self, url: Url) -> tuple[Json, dict[str, str]]:
-        """The connection's fields in the path and query, and the rest of the query. Raises ValueError."""
+        """Returns the connection's fields in the URL, and the rest of the query. Raises ValueError."""
         query = dict(parse_qsl(url.query))
         given: Json = {"database": unquote(url.path.strip("/"))}
         given |= {field: query.pop(key) for key, field in self.query_fields.items() if key in query}
@@ -260,30 +260,30 @@ class Kind:
 REGISTRY: Registry[Kind] = Registry("engine.kinds", Kind, "kind", family="kinds")
 
 
-def of(name: str) -> Kind:
-    """The facts of a kind; the usual ones for a kind that is only a name, such as that of a plug-in's probe."""
+def facts_of(name: str) -> Kind:
+    """Returns the facts of a kind, or the defaults if it is only a name, as that of a plug-in's probe."""
     return REGISTRY.get(name)() if name in REGISTRY else Kind()
 
 
 def built_in() -> Iterator[tuple[str, Kind]]:
-    """Runs no code of another package."""
-    return ((name, of(name)) for name in REGISTRY.built_in())
+    """Yields the name and facts of each built-in kind, and runs no code of another package."""
+    return ((name, facts_of(name)) for name in REGISTRY.built_in())
 
 
 def every() -> Iterator[tuple[str, Kind]]:
-    """The built-in kinds first. Those of other packages are imported only when the caller reads on."""
+    """Yields all kinds, built-in ones first. The others are imported only if the caller reads on."""
     yield from built_in()
     yield from ((name, cls()) for name, cls in sorted(REGISTRY.foreign.all().items()))
 
 
-def serving(program: str, expected: str = "") -> Kind:
-    """The facts of the kind whose server is `program`: the `expected` one, or a built-in one."""
-    candidates = (of(expected), *(facts for _, facts in built_in()))
+def find_by_program(program: str, expected: str = "") -> Kind:
+    """Returns the facts of the kind whose server is `program`: the `expected` one, or a built-in one."""
+    candidates = (facts_of(expected), *(facts for _, facts in built_in()))
     return next((facts for facts in candidates if program in facts.programs), Kind())
 
 
-def banning(greeting: bytes) -> Kind | None:
-    """The facts of the kind that greets like this, if it has a `ban`."""
+def find_banning_kind(greeting: bytes) -> Kind | None:
+    """Returns the kind that greets like this and blocks hosts after broken handshakes, or None."""
     candidates = every() if greeting else ()
     return next(
         (facts for _, facts in candidates if facts.ban and re.match(facts.ban.greeting, greeting)), None
@@ -291,7 +291,7 @@ def banning(greeting: bytes) -> Kind | None:
 
 
 def canonical(name: str) -> str:
-    """The kind that has `name` as an alias, else `name` itself. A plug-in of that name keeps it."""
+    """Returns the kind that has `name` as an alias, or else `name`. A plug-in of that name keeps it."""
     if name in REGISTRY.built_in() or any(entry.name == name for entry in plugins.declared()):
         return name
     return next((kind for kind, facts in every() if name in facts.aliases), name)
@@ -306,18 +306,18 @@ class Table(Mapping[str, T]):
         self._part = part
         self._first = first or {}
 
-    def _parts(self) -> Iterator[Mapping[str, T]]:
+    def _mappings_in_order(self) -> Iterator[Mapping[str, T]]:
         yield self._first
         yield from (self._part(name, facts) for name, facts in every())
 
     def __getitem__(self, key: str) -> T:
-        for entries in self._parts():
+        for entries in self._mappings_in_order():
             if key in entries:
                 return entries[key]
         raise KeyError(key)
 
     def __iter__(self) -> Iterator[str]:
-        return iter(dict.fromkeys(key for entries in self._parts() for key in entries))
+        return iter(dict.fromkeys(key for entries in self._mappings_in_order() for key in entries))
 
     def __len__(self) -> int:
         return sum(1 for _ in self)

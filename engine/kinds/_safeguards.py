@@ -49,6 +49,7 @@ class Setting:
     note: str = ""  # as that of a safeguard, but shown only if this setting must change
 
     def accepts(self, current: str) -> bool:
+        """Returns whether the current value is as good as the proposed one."""
         if self.unit and re.fullmatch(r"\d+(\.\d+)?", current):
             now, proposed = float(current), float(self.value)
             return now >= proposed if self.is_minimum else now <= proposed
@@ -73,6 +74,7 @@ class Safeguard:
     )
 
     def code_of(self, setting: Setting) -> str:
+        """Returns the setting with its value, as people write it in a configuration."""
         return setting.code or self.syntax.format(setting.name, setting.value)
 
     @property

@@ -51,6 +51,6 @@ class Http(Kind):
         return CONSUL if "/v1/kv/" in requests.get("read", "") and requests.get("value") == "0.Value" else ""
 
     def read_url(self, url: Url) -> tuple[Json, dict[str, str]]:
-        """The path and the query are those of the health page."""
+        """Takes the URL's path and query as those of the health page."""
         page = url.path + (f"?{url.query}" if url.query else "")
         return {"path": "" if page == "/" else page}, {}

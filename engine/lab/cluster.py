@@ -73,6 +73,7 @@ class Cluster:
             raise CannotRun(f"{self.name}: {error}") from None
 
     def lay_out(self) -> None:
+        """Removes old pid files and logs, and writes the directories and configuration of the servers."""
         self.directory.mkdir(parents=True, exist_ok=True)
         for file in (
             *self.directory.glob("*.pid"),
@@ -83,6 +84,7 @@ class Cluster:
         self.servers = self.system.lay_out(self.site)
 
     def form(self, timeout: float = 60.0) -> None:
+        """Opens the link proxies, starts the servers, and waits until the system serves."""
         self.deadline = time.monotonic() + timeout
         if self.site.links:
             self.site.links.open(self.proxy)
@@ -106,7 +108,7 @@ class Cluster:
             time.sleep(min(max(POLL_INTERVAL, (time.monotonic() - began) / 10), MAX_POLL_INTERVAL))
 
     def _why_ended(self, server: Server) -> str:
-        """A server that a signal ends, such as that of the out-of-memory killer, logs no cause."""
+        """Describes why a server has ended: its last line, and the signal if any, since a killed server logs no cause."""
         status = 0
         if process := self._launched.get(server.name):
             with suppress(subprocess.TimeoutExpired):
@@ -133,7 +135,7 @@ class Cluster:
 
     def processes(self) -> list[psutil.Process]:
         pids = {server.pid for server in self.servers if server.running}
-        return [p for p in psutil.process_iter() if p.pid in pids or _belongs(p, self.directory)]
+        return [p for p in psutil.process_iter() if p.pid in pids or _belongs_to_lab(p, self.directory)]
 
     def documents(self) -> list[TargetDocument]:
         """Its services as documents for registration, the one for clients first."""
@@ -171,11 +173,13 @@ class Cluster:
 
 def servers_in(directory: Path) -> list[psutil.Process]:
     """The processes of the lab in `directory`, also those that a rollback started."""
-    return [process for process in psutil.process_iter() if _belongs(process, directory)]
+    return [process for process in psutil.process_iter() if _belongs_to_lab(process, directory)]
 
 
-def _belongs(process: psutil.Process, directory: Path) -> bool:
-    """Whether its environment has the mark, or its command line the directory: a process title may hide the first."""
+def _belongs_to_lab(process: psutil.Process, directory: Path) -> bool:
+    """Returns whether the process has the lab's mark in its environment, or its directory in the command line: a title
+    may hide the mark.
+    """
     with suppress(psutil.Error):
         if process.environ().get(LAB) == str(directory):
             return True

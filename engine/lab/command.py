@@ -24,12 +24,12 @@ EMPTY = "empty"
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.set_defaults(do=lambda options: options.lab(options))
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
-    _actions(commands)
+    _add_subcommands(commands)
     for command in commands.choices.values():
         command.add_argument("--state", type=Path, default=argparse.SUPPRESS, help="the state directory")
 
 
-def _actions(commands: Any) -> None:
+def _add_subcommands(commands: Any) -> None:
     command = commands.add_parser(
         "up", help="start a system, by default with a network namespace for each node"
     )
@@ -72,7 +72,7 @@ def _actions(commands: Any) -> None:
 
 
 def up(options: Any) -> int:
-    names, system = _system(options)
+    names, system = _parse_system_options(options)
     name = options.name or options.system
     if system:
         _fetch_jars(options.system, programs.folder())
@@ -87,7 +87,7 @@ def up(options: Any) -> int:
     record, keeper = labs.up(
         options.state.absolute(), name, system, names, with_root=with_root, leash=options.stay
     )
-    _tell(record, options.json)
+    _print_lab(record, options.json)
     if options.stay:
         try:
             keeper.wait()
@@ -104,7 +104,7 @@ def fetch(options: Any) -> int:
 
 
 def _fetch_jars(system: str, folder: Path) -> None:
-    """No package has these, so people can't be told to install one."""
+    """Fetches the system's missing Java programs with Maven, since no package has them."""
     from engine.lab.systems import REGISTRY
 
     _fetch([program for program in REGISTRY.get(system, "system").missing() if program.maven], folder)
@@ -115,7 +115,7 @@ def _fetch(wanted: list[programs.Program], folder: Path) -> None:
         raise CannotRun(" ".join(errors.values()))
 
 
-def _system(options: Any) -> tuple[list[str], Json | None]:
+def _parse_system_options(options: Any) -> tuple[list[str], Json | None]:
     """The names of the nodes, and the system as a document has it; raises BadInput."""
     if options.nodes is not None and options.nodes < 1:
         raise BadInput([Problem("--nodes", "must be at least 1")])
@@ -123,21 +123,21 @@ def _system(options: Any) -> tuple[list[str], Json | None]:
         return [f"n{i + 1}" for i in range(options.nodes or 3)], None
     from engine.lab.systems import REGISTRY  # they need clients that not every host has
 
-    params = dict(_setting(setting) for setting in options.set)
+    params = dict(_parse_setting(setting) for setting in options.set)
     if options.nodes is not None:
         params["nodes"] = options.nodes
     system = build(REGISTRY.get(options.system, "system"), params, "system")
     return [f"n{i + 1}" for i in range(system.seats)], {options.system: params}
 
 
-def _setting(text: str) -> tuple[str, Any]:
+def _parse_setting(text: str) -> tuple[str, Any]:
     name, equals, value = text.partition("=")
     if not equals:
         raise BadInput([Problem("--set", f"{text!r} is not NAME=VALUE, as in balancer=nginx")])
     return name, value
 
 
-def _tell(record: Record, as_json: bool) -> None:
+def _print_lab(record: Record, as_json: bool) -> None:
     if as_json:
         print(json.dumps(record.documents, indent=1), flush=True)
         return
@@ -155,7 +155,7 @@ def _tell(record: Record, as_json: bool) -> None:
 
 
 def systems(options: Any) -> int:
-    print(loopback.offers())
+    print(loopback.describe_systems())
     return 0
 
 

@@ -3,7 +3,7 @@
 import httpx
 
 
-def healthy(url: str, timeout: float = 1.0) -> bool:
+def is_healthy(url: str, timeout: float = 1.0) -> bool:
     """Whether the page answers with status 200 within `timeout` seconds."""
     try:
         # verify=False: a plain address needs no certificates, and loading them takes 30 ms of the processor

@@ -31,17 +31,17 @@ SOCKET = "switch.sock"
 SWITCH_TIMEOUT = 20.0  # seconds for the switch to start
 
 
-class _Over(Exception):
+class _StopRequested(Exception):
     pass
 
 
 def main() -> int:
     spec = json.loads(sys.stdin.readline())
     for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, _over)
+        signal.signal(number, _request_stop)
     try:
-        _keep(spec)
-    except _Over:
+        _run_lab(spec)
+    except _StopRequested:
         return 0
     except (EngineError, OSError) as error:
         print(json.dumps({"error": str(error)}), flush=True)
@@ -49,18 +49,18 @@ def main() -> int:
     return 0
 
 
-def _over(*_: Any) -> None:
-    raise _Over
+def _request_stop(*_: Any) -> None:
+    raise _StopRequested
 
 
-def _keep(spec: LabSpec) -> None:
+def _run_lab(spec: LabSpec) -> None:
     owner = os.geteuid(), os.getegid()
     if why := namespaces.why_not(spec["root"]):
         raise EngineError(why)
     if not spec["root"]:
-        namespaces.become_root_of_my_own()
+        namespaces.enter_new_user_namespace()
     built = segment.build(Path(spec["folder"]), spec["names"], spec["root"])
-    record = _record(spec, built, owner)
+    record = _build_record(spec, built, owner)
     records.write(record)
     switch = _Switch(built)
     try:
@@ -68,16 +68,16 @@ def _keep(spec: LabSpec) -> None:
         documents = _bring_up(spec, record)
         records.write(Record(**{**vars(record), "ready": True, "documents": documents}))
         print("ready", flush=True)
-        switch.mind(bool(spec.get("leash")))
+        switch.supervise(bool(spec.get("leash")))
     finally:
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, signal.SIG_IGN)
-        namespaces.empty(record.networks.values(), but=switch.pid)
+        namespaces.kill_all_in(record.networks.values(), but=switch.pid)
         Path(record.folder, records.FILE).unlink(missing_ok=True)
         switch.end()
 
 
-def _record(spec: LabSpec, built: Segment, owner: tuple[int, int]) -> Record:
+def _build_record(spec: LabSpec, built: Segment, owner: tuple[int, int]) -> Record:
     seats: dict[str, Seat] = {
         seat.name: {"address": seat.address, "space": seat.space} for seat in built.seats
     }
@@ -162,7 +162,7 @@ class _Switch:
                 "The lab's network switch did not come up.", f"See {built.folder / 'switch.log'}."
             )
 
-    def mind(self, leash: bool) -> None:
+    def supervise(self, leash: bool) -> None:
         """Restarts the switch whenever it dies; with `leash`, returns when the input is closed."""
         while True:
             assert self._process.stdout

@@ -42,7 +42,7 @@ def up(
     Raises EngineError.
     """
     clear(root)
-    folder = _fresh(root, name)
+    folder = _create_empty_folder(root, name)
     spec: LabSpec = {
         "name": name,
         "folder": str(folder),
@@ -67,10 +67,10 @@ def up(
     keeper.stdin.flush()
     if not leash:
         keeper.stdin.close()
-    return _awaited(keeper, folder), keeper
+    return _wait_until_ready(keeper, folder), keeper
 
 
-def _fresh(root: Path, name: str) -> Path:
+def _create_empty_folder(root: Path, name: str) -> Path:
     """An empty folder for the lab `name`; raises BadInput or Refused."""
     if not _NAME.fullmatch(name):
         raise BadInput(
@@ -86,7 +86,7 @@ def _fresh(root: Path, name: str) -> Path:
     return folder
 
 
-def _awaited(keeper: "subprocess.Popen[bytes]", folder: Path) -> Record:
+def _wait_until_ready(keeper: "subprocess.Popen[bytes]", folder: Path) -> Record:
     assert keeper.stdout
     ready, _, _ = select.select([keeper.stdout], [], [], START_TIMEOUT)
     reply = keeper.stdout.readline() if ready else b""
@@ -109,21 +109,21 @@ def down(record: Record) -> None:
             os.kill(record.keeper["pid"], signal.SIGKILL)
             break
         time.sleep(0.02)
-    _clear(record)
+    _kill_leftovers(record)
 
 
 def clear(root: Path) -> list[str]:
     """Removes what dead labs have left; returns their names."""
     dead = [record for record in records.all_of(root) if not record.alive]
     for record in dead:
-        _clear(record)
+        _kill_leftovers(record)
     return [record.name for record in dead]
 
 
-def _clear(record: Record) -> None:
+def _kill_leftovers(record: Record) -> None:
     """Ends the processes of a lab without keeper. The kernel then removes its namespaces and their cables."""
     end = time.monotonic() + namespaces.KILL_TIMEOUT
-    while pids := left(record):
+    while pids := remaining_pids(record):
         for pid in pids:
             with suppress(OSError):
                 os.kill(pid, signal.SIGKILL)
@@ -133,11 +133,11 @@ def _clear(record: Record) -> None:
     Path(record.folder, records.FILE).unlink(missing_ok=True)
 
 
-def left(record: Record) -> list[int]:
-    """The pids in the lab's namespaces."""
-    inhabitants = namespaces.inhabitants(record.networks.values())
+def remaining_pids(record: Record) -> list[int]:
+    """Returns the pids that still run in the lab's namespaces."""
+    inhabitants = namespaces.processes_in(record.networks.values())
     return [
         process["pid"]
         for process in inhabitants
-        if status(process) != "gone" and segment.carries(process["pid"], Path(record.folder))
+        if status(process) != "gone" and segment.is_in_lab(process["pid"], Path(record.folder))
     ]

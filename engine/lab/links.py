@@ -41,13 +41,14 @@ class Links:
     started: bool = False
 
     def door(self, address: str, retry_for: float = 0.0) -> Door:
+        """Adds a link proxy on a free port in front of `address`, and returns it."""
         taken = {address, *(door.listen for door in self.doors), *(door.upstream for door in self.doors)}
         free = (f"{HOST}:{ports.choose(1)[0]}" for _ in itertools.count())
         self.doors.append(Door(next(listen for listen in free if listen not in taken), address, retry_for))
         return self.doors[-1]
 
     def open(self, state: Path) -> None:
-        """Opens all of them in the link proxy of a state directory; raises EngineError."""
+        """Opens all links in the proxy of a state directory, and starts that if needed. Raises EngineError."""
         self.started = proxy.ensure(state)
         for door in self.doors:
             proxy.call(
@@ -56,7 +57,7 @@ class Links:
             )
 
     def close(self, state: Path) -> None:
-        """Closes them; a link proxy that was started for them and has no others left ends."""
+        """Closes all links. The proxy ends if it was started for them and has no others."""
         for door in self.doors:
             proxy.call(state, {"do": "close", "listen": door.listen})
         if self.started and not proxy.call(state, {"do": "hello"})["links"]:
@@ -64,7 +65,7 @@ class Links:
 
 
 def end_proxy(state: Path) -> None:
-    marked.stop(p for p in marked.marked(state) if is_proxy(p))
+    marked.stop(p for p in marked.find_processes(state) if is_proxy(p))
 
 
 def is_proxy(process: psutil.Process) -> bool:

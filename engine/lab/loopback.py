@@ -54,7 +54,7 @@ def up(root: Path, name: str, kind: str, params: Json, *, linked: bool) -> None:
         raise Refused(f"A lab called {name} already exists.", f"End it: {ENGINE} lab down {name}")
     cluster = Cluster(system, folder / "loopback", root, name=name, linked=linked)
     for number in (signal.SIGINT, signal.SIGTERM):  # a shell lets background processes ignore SIGINT
-        signal.signal(number, _interrupted)
+        signal.signal(number, _raise_keyboard_interrupt)
     lab = LoopbackLab(name, kind, str(cluster.directory), linked, processes.identity(os.getpid()))
     state.write(folder / FILE, asdict(lab))
     try:
@@ -62,7 +62,7 @@ def up(root: Path, name: str, kind: str, params: Json, *, linked: bool) -> None:
         if links := cluster.site.links:
             lab = replace(lab, links=tuple(door.listen for door in links.doors), proxy=links.started)
             state.write(folder / FILE, asdict(lab))
-        _tell(cluster)
+        _print_cluster(cluster)
         while True:
             time.sleep(IDLE_SLEEP)
     except KeyboardInterrupt:
@@ -74,7 +74,7 @@ def up(root: Path, name: str, kind: str, params: Json, *, linked: bool) -> None:
         (folder / FILE).unlink(missing_ok=True)
 
 
-def _interrupted(*_: Any) -> None:
+def _raise_keyboard_interrupt(*_: Any) -> None:
     raise KeyboardInterrupt
 
 
@@ -95,11 +95,11 @@ def down(root: Path, lab: LoopbackLab) -> None:
             raise EngineError(f"The process that runs the lab {lab.name} did not exit.", "End it by hand.")
         time.sleep(0.02)
     marked.stop_all(lambda: servers_in(Path(lab.directory)), STOP_GRACE)
-    _close(root, lab)
+    _close_links(root, lab)
     (records.folder(root) / lab.name / FILE).unlink(missing_ok=True)
 
 
-def _close(root: Path, lab: LoopbackLab) -> None:
+def _close_links(root: Path, lab: LoopbackLab) -> None:
     """Closes its links, and ends the link proxy if it was started for them and has no others."""
     try:
         for listen in lab.links:
@@ -111,7 +111,7 @@ def _close(root: Path, lab: LoopbackLab) -> None:
         return  # no proxy, no links
 
 
-def _tell(cluster: Cluster) -> None:
+def _print_cluster(cluster: Cluster) -> None:
     print(f"{cluster.name} is up on loopback.")
     width = max(10, *(len(server.name) + 2 for server in cluster.servers))
     for server in cluster.servers:
@@ -124,7 +124,7 @@ def _tell(cluster: Cluster) -> None:
     print(f"Services saved in {file}, for experiments and chaosboard. Runs until Ctrl-C.", flush=True)
 
 
-def offers() -> str:
+def describe_systems() -> str:
     """All systems, each with the programs that this machine has or lacks for it, as text."""
     lines = []
     for name, cls in REGISTRY:

@@ -37,10 +37,10 @@ def why_not(root: bool) -> str:
         capture_output=True,
         text=True,
     )
-    return "" if result.returncode == 0 else _forbidden(root, result.stderr.strip())
+    return "" if result.returncode == 0 else _explain_refusal(root, result.stderr.strip())
 
 
-def _forbidden(root: bool, error: str) -> str:
+def _explain_refusal(root: bool, error: str) -> str:
     if root:
         return f"This machine does not let chaosboard create a network namespace ({error}); a container may forbid it."
     for file, (value, remedy) in _RESTRICTIONS.items():
@@ -84,7 +84,7 @@ def inside(network: int) -> Iterator[None]:
         os.close(own)
 
 
-def become_root_of_my_own() -> None:
+def enter_new_user_namespace() -> None:
     """Moves this process into a new user namespace, in which it is root and owns what it makes.
 
     Its network is a new and empty one too: into that of the host it could not come back.
@@ -99,12 +99,12 @@ def become_root_of_my_own() -> None:
     Path("/proc/self/gid_map").write_text(f"0 {gid} 1")
 
 
-def number(network: int) -> int:
+def inode_of(network: int) -> int:
     """The inode of a namespace, as in /proc/PID/ns/net."""
     return os.fstat(network).st_ino
 
 
-def inhabitants(networks: Collection[int]) -> list[Identity]:
+def processes_in(networks: Collection[int]) -> list[Identity]:
     """The processes in the network namespaces with these inodes (those that may be seen)."""
     names, processes = {f"net:[{number}]" for number in networks}, []
     for pid in psutil.pids():
@@ -114,13 +114,13 @@ def inhabitants(networks: Collection[int]) -> list[Identity]:
     return processes
 
 
-def empty(networks: Collection[int], but: int = 0) -> list[Identity]:
+def kill_all_in(networks: Collection[int], but: int = 0) -> list[Identity]:
     """Kills all processes in these namespaces, except this one and `but`; returns those that are still there."""
     end = time.monotonic() + KILL_TIMEOUT
     kept = {os.getpid(), but}
-    networks = set(networks) - _hosts()
+    networks = set(networks) - _host_namespace()
     while processes := [
-        process for process in inhabitants(networks) if process["pid"] not in kept and _alive(process)
+        process for process in processes_in(networks) if process["pid"] not in kept and _is_alive(process)
     ]:
         for process in processes:
             with contextlib.suppress(OSError):
@@ -131,12 +131,12 @@ def empty(networks: Collection[int], but: int = 0) -> list[Identity]:
     return processes
 
 
-def _hosts() -> set[int]:
+def _host_namespace() -> set[int]:
     """The namespace of the host's first process, which is never emptied."""
     with contextlib.suppress(OSError):
         return {os.stat("/proc/1/ns/net").st_ino}
     return set()
 
 
-def _alive(process: Identity) -> bool:
+def _is_alive(process: Identity) -> bool:
     return status(process) != "gone"

@@ -17,7 +17,8 @@ FETCHED = "{fetched}"  # in `elsewhere`: each folder with fetched programs
 
 @dataclass(frozen=True)
 class Program:
-    """`commands` are looked for on the PATH, then `elsewhere` (globs) on the disk; the first that is found is used.
+    """A program that a lab needs. Its `commands` are looked for on the PATH, then the globs `elsewhere` on the disk, and
+    the first match is used.
 
     `package` (Debian) and `conda` (conda-forge) contain it; each is "" where there is none. `maven` are the
     artifacts of a Java program that neither has, as `group:artifact:version`.
@@ -32,7 +33,7 @@ class Program:
 
     def find(self) -> str | None:
         for command in self.commands:
-            if path := shutil.which(command, path=_path()):
+            if path := shutil.which(command, path=_search_path()):
                 return path
         for pattern in self.elsewhere:
             roots = folders() if pattern.startswith(FETCHED) else [Path("/")]
@@ -42,7 +43,7 @@ class Program:
         return None
 
     def get(self) -> str:
-        """Its path; raises CannotRun with the package to install."""
+        """Returns the program's path. Raises CannotRun with the package to install if it is missing."""
         if path := self.find():
             return path
         raise CannotRun(f"there is no {self.name} for this machine; {self.remedy}")
@@ -74,9 +75,10 @@ def run(*argv: str) -> None:
         raise CannotRun(f"{Path(argv[0]).name}: {' '.join(errors[-3:])[:600]}")
 
 
-def _path() -> str:
-    """The PATH with the folders of servers, but without that of this interpreter: a wheel may have put a Python
-    script there that has the name of the server."""
+def _search_path() -> str:
+    """Returns the PATH with the folders of servers, but without this interpreter's, where a wheel may have put a script
+    with a server's name.
+    """
     scripts = Path(sys.executable).parent
     usual = os.environ.get("PATH", os.defpath).split(os.pathsep)
     fetched = [str(folder / "bin") for folder in folders()]

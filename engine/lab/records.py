@@ -86,7 +86,7 @@ def all_of(root: Path) -> list[Record]:
 
 
 def named(root: Path, name: str) -> Record:
-    """The running lab called `name`; raises Unreachable where there is none."""
+    """Returns the record of the running lab called `name`. Raises Unreachable if there is none."""
     record = read(folder(root) / name)
     if record is None or not record.alive:
         raise Unreachable(f"No lab called {name!r} is running.", f"{ENGINE} lab up … --name {name}")

@@ -12,9 +12,9 @@ from engine.lab import CannotRun
 NOBODY = 65534
 
 
-def unprivileged(argv: Sequence[str]) -> tuple[str, ...]:
+def without_root(argv: Sequence[str]) -> tuple[str, ...]:
     """A command that runs `argv` without root's rights, with the same pid."""
-    if not _rooted():
+    if not _can_drop_root():
         return tuple(argv)
     setpriv = shutil.which("setpriv")
     if setpriv is None:
@@ -22,12 +22,12 @@ def unprivileged(argv: Sequence[str]) -> tuple[str, ...]:
     return (setpriv, f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "--", *argv)
 
 
-def give(path: Path) -> Path:
-    """Makes the user of `unprivileged` the owner of the empty directory `path`, and returns its real path.
+def give_to_nobody(path: Path) -> Path:
+    """Makes the user nobody the owner of the empty directory `path` if this process is root, and returns its real path.
 
     Where that user cannot reach it, as in the state directory, it is moved, and a link takes its place. Raises CannotRun.
     """
-    if not _rooted():
+    if not _can_drop_root():
         return path
     if any(not folder.stat().st_mode & 0o001 for folder in path.parents):
         path = state.reachable(path)
@@ -40,7 +40,7 @@ def give(path: Path) -> Path:
     return path
 
 
-def _rooted() -> bool:
+def _can_drop_root() -> bool:
     """Whether this process is root and can become another user: a user namespace may have root alone."""
     if os.geteuid() != 0:
         return False

@@ -49,7 +49,7 @@ class Segment:
     def networks(self) -> dict[str, int]:
         """The inodes of the namespaces that were made for the lab."""
         spaces = {seat.name: seat.space for seat in self.seats if seat.own} | {"hub": self.hub}
-        return {name: namespaces.number(space) for name, space in spaces.items()}
+        return {name: namespaces.inode_of(space) for name, space in spaces.items()}
 
     def address(self, name: str) -> str:
         return next(seat.address for seat in self.seats if seat.name == name)
@@ -61,7 +61,7 @@ def mark(folder: Path) -> str:
     return f"127.{128 + a % 126}.{b}.{1 + c % 254}"
 
 
-def carries(pid: int, folder: Path) -> bool:
+def is_in_lab(pid: int, folder: Path) -> bool:
     """Whether `pid` is in a namespace with the mark of the lab in `folder`."""
     with suppress(OSError):
         return f" {mark(folder)}\n" in Path(f"/proc/{pid}/net/fib_trie").read_text()
@@ -75,17 +75,21 @@ def device_of(folder: Path) -> str:
 
 def build(folder: Path, names: Sequence[str], root: bool) -> Segment:
     """Makes the namespaces and cables; raises EngineError where no network is free."""
-    with _alone():
-        network = _free(folder)
-        segment = Segment(folder, str(network), _marked(folder))
+    with _hold_host_lock():
+        network = _find_free_network(folder)
+        segment = Segment(folder, str(network), _create_marked_namespace(folder))
         for i, name in enumerate(names, start=1):
-            _add(segment, name, str(network[i]), i, _marked(folder), "e0")
-        space, far = (namespaces.own_network(), device_of(folder)) if root else (_marked(folder), "e0")
-        _add(segment, CLIENTS, str(network[_CLIENTS_HOST]), _CLIENTS_HOST, space, far, own=not root)
+            _add_seat(segment, name, str(network[i]), i, _create_marked_namespace(folder), "e0")
+        space, far = (
+            (namespaces.own_network(), device_of(folder))
+            if root
+            else (_create_marked_namespace(folder), "e0")
+        )
+        _add_seat(segment, CLIENTS, str(network[_CLIENTS_HOST]), _CLIENTS_HOST, space, far, own=not root)
     return segment
 
 
-def _add(
+def _add_seat(
     segment: Segment, name: str, address: str, number: int, space: int, far: str, own: bool = True
 ) -> None:
     from pyroute2 import IPRoute
@@ -115,8 +119,8 @@ def _add(
     )
 
 
-def _marked(folder: Path) -> int:
-    """A new namespace with the mark of the lab."""
+def _create_marked_namespace(folder: Path) -> int:
+    """Creates a network namespace with the lab's mark, and returns its descriptor."""
     from pyroute2 import IPRoute
 
     space = namespaces.new_network()
@@ -127,9 +131,9 @@ def _marked(folder: Path) -> int:
     return space
 
 
-def _free(folder: Path) -> ipaddress.IPv4Network:
+def _find_free_network(folder: Path) -> ipaddress.IPv4Network:
     """A network that no route of this host but the default one leads to."""
-    taken = list(_routed())
+    taken = list(_routed_networks())
     for candidate in _candidates(folder):
         if not any(candidate.overlaps(network) for network in taken):
             return candidate
@@ -144,7 +148,7 @@ def _candidates(folder: Path) -> Iterator[ipaddress.IPv4Network]:
         yield ipaddress.IPv4Network(f"10.{_FIRST_NETWORK + second}.{third}.0/24")
 
 
-def _routed() -> Iterator[ipaddress.IPv4Network]:
+def _routed_networks() -> Iterator[ipaddress.IPv4Network]:
     from pyroute2 import IPRoute
 
     with IPRoute() as route:
@@ -158,7 +162,7 @@ def _digest(folder: Path) -> bytes:
 
 
 @contextmanager
-def _alone() -> Iterator[None]:
+def _hold_host_lock() -> Iterator[None]:
     """Holds a lock of this host, which ends with this process at the latest."""
     end = time.monotonic() + LOCK_TIMEOUT
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as lock:

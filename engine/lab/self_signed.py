@@ -7,7 +7,7 @@ from pathlib import Path
 
 
 def write(certificate: Path, key: Path, name: str, hosts: Iterable[str]) -> None:
-    """`hosts` are IP addresses. Clients trust the certificate itself."""
+    """Writes a self-signed certificate for the IP addresses `hosts`, and its key. Clients trust the certificate itself."""
     from cryptography import x509  # listing the lab's systems must not load it
     from cryptography.hazmat.primitives import hashes, serialization
     from cryptography.hazmat.primitives.asymmetric import ec

@@ -64,12 +64,12 @@ class Server:
     @property
     def pid(self) -> int | None:
         """The pid of its process, or of the last one that it had."""
-        known = [pid for file in (self.own_pid_file, self.pid_file) if file and (pid := _read(file))]
-        return next(filter(_alive, known), known[-1] if known else None)
+        known = [pid for file in (self.own_pid_file, self.pid_file) if file and (pid := _read_pid_file(file))]
+        return next(filter(_is_alive, known), known[-1] if known else None)
 
     @property
     def running(self) -> bool:
-        return _alive(self.pid)
+        return _is_alive(self.pid)
 
     def start(self, state: Path) -> subprocess.Popen[bytes]:
         process = marked.launch(
@@ -92,14 +92,16 @@ class Server:
         return "it left no message"
 
 
-def _read(file: Path) -> int | None:
+def _read_pid_file(file: Path) -> int | None:
     with suppress(OSError, ValueError, IndexError):
         return int(file.read_text().split()[0])
     return None
 
 
-def _alive(pid: int | None) -> bool:
-    """PostgreSQL writes a negative pid in single-user mode, as during initdb."""
+def _is_alive(pid: int | None) -> bool:
+    """Returns whether the process runs. A pid may be negative: PostgreSQL writes one in single-user mode, as during
+    initdb.
+    """
     with suppress(psutil.Error):
-        return pid is not None and pid > 0 and marked.alive(psutil.Process(pid))
+        return pid is not None and pid > 0 and marked.is_alive(psutil.Process(pid))
     return False

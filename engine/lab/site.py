@@ -12,7 +12,9 @@ from engine.lab.places import Place
 
 @dataclass(frozen=True)
 class Site:
-    """`preferred` ports are used on loopback if all of them are free; `links` has the link proxies, if any."""
+    """Where a lab system runs. `preferred` ports are used on loopback if all are free, and `links` has the link proxies,
+    if any.
+    """
 
     directory: Path
     places: tuple[Place, ...]
@@ -48,12 +50,12 @@ class Site:
         return path
 
     def fresh(self, *names: str) -> Path:
-        """An empty directory inside the site's directory."""
+        """Creates an empty directory inside the site's directory, in place of any old one."""
         folder = self.clear(*names)
         folder.mkdir(parents=True)
         return folder
 
 
 def _rows(numbers: Sequence[int], count: int) -> list[tuple[int, ...]]:
-    """The first `count` numbers are the first ports of each, the next `count` the second ones, …"""
+    """Deals the numbers out into `count` rows: the first `count` numbers are each row's first port, and so on."""
     return [tuple(numbers[i::count]) for i in range(count)]

@@ -22,7 +22,9 @@ class Space:
     owner: tuple[int, int] = (0, 0)
 
     def command(self, argv: Sequence[str]) -> tuple[str, ...]:
-        """Without root, the command runs as the user who started the lab, and not as root of its user namespace."""
+        """Returns the command that runs `argv` in this node's network. Without root, it runs as the lab's owner, not as
+        root of its user namespace.
+        """
         if not self.user:
             return ("nsenter", f"--net={self.network}", "--", *argv)
         uid, gid = self.owner
@@ -30,23 +32,28 @@ class Space:
         return (*self.entered(), *back, *argv)
 
     def entered(self) -> tuple[str, ...]:
-        """The words before a command that is to run as root in the lab."""
-        user = [f"--user={self.user}", "--preserve-credentials"] if self.user and _outside(self.user) else []
+        """Returns the nsenter words to put before a command that is to run as root in the lab."""
+        user = (
+            [f"--user={self.user}", "--preserve-credentials"] if self.user and _is_outside(self.user) else []
+        )
         return ("nsenter", *user, f"--net={self.network}", "--")
 
 
 def space(record: Record, name: str) -> Space:
     seat = record.seats[name]
     return Space(
-        seat["address"], f"/proc/{record.keeper['pid']}/fd/{seat['space']}", _user(record), record.owner
+        seat["address"],
+        f"/proc/{record.keeper['pid']}/fd/{seat['space']}",
+        _user_namespace_path(record),
+        record.owner,
     )
 
 
-def _user(record: Record) -> str:
+def _user_namespace_path(record: Record) -> str:
     return "" if record.root else f"/proc/{record.keeper['pid']}/ns/user"
 
 
-def _outside(user: str) -> bool:
+def _is_outside(user: str) -> bool:
     """Whether this process is outside the user namespace `user`."""
     with suppress(OSError):
         return os.readlink(user) != os.readlink("/proc/self/ns/user")

@@ -39,7 +39,7 @@ def every(kind: str = "") -> list[Manager]:
 
 def of_kind(kind: str) -> list[Manager]:
     """Returns the managers that a service of this kind can have, the usual one first."""
-    fitting = (cls.for_kind(kinds.of(kind)) for _, cls in REGISTRY.list_for_kind(kind))
+    fitting = (cls.for_kind(kinds.facts_of(kind)) for _, cls in REGISTRY.list_for_kind(kind))
     return sorted(filter(None, fitting), key=lambda manager: manager.rank)
 
 
@@ -73,12 +73,15 @@ def is_of_one_setup(kind: str, setting: str) -> bool:
 
 def settings(kind: str) -> tuple[str, ...]:
     """Returns the names of the settings that a run stores: those of the kind and of its managers."""
-    return (*kinds.of(kind).settings, *(name for manager in of_kind(kind) for name in manager.settings))
+    return (*kinds.facts_of(kind).settings, *(name for manager in of_kind(kind) for name in manager.settings))
 
 
 def safeguards(kind: str) -> tuple[kinds.Safeguard, ...]:
     """Returns the safeguards of the kind's managers, and then its own."""
-    return (*(each for manager in of_kind(kind) for each in manager.safeguards), *kinds.of(kind).safeguards)
+    return (
+        *(each for manager in of_kind(kind) for each in manager.safeguards),
+        *kinds.facts_of(kind).safeguards,
+    )
 
 
 def label_in_sql() -> str:
@@ -87,7 +90,7 @@ def label_in_sql() -> str:
     return f"CASE {' '.join(cases)} ELSE '' END"
 
 
-def of(node: Node, label: str) -> Manager | None:
+def manager_of(node: Node, label: str) -> Manager | None:
     """Returns the manager that the node's connection names, or else the one whose `label` the node has reported."""
     named = (manager for manager in every(node.kind) if manager.is_named_by(node.connection))
     reported = (manager for manager in every(node.kind) if label and manager.label == label)
@@ -105,7 +108,9 @@ def starters() -> dict[str, type[Starter]]:
 
 
 def electors(node: Node) -> list[Elector]:
-    """Returns nothing if the node does not answer. Raises Refused if it has electors, but does not list them."""
+    """Returns the parts of managers that call the node, or [] if it doesn't answer. Raises Refused if it has some but
+    hides them.
+    """
     if node._answers is not None:
         return [Elector(*row) for row in node._answers.get("electors", ())]
     with suppress(Unreachable, ImportError):  # a remote host may lack the client

@@ -146,20 +146,23 @@ class Manager(ABC):
         return Quorum(members // 2 + 1)
 
     async def members(self, node: Node, hosts: Sequence[str], cluster_name: str) -> Listing | None:
-        """Returns None if the manager is not found. `hosts` are those that the server may run on.
+        """Lists the members of the node's cluster, or returns None if the manager is not found. `hosts` are those that
+        the server may run on.
 
         This method and the next two may raise the errors of a malformed answer, such as KeyError.
         """
         return None
 
     async def members_at(self, url: str, connection: Connection) -> Listing | None:
-        """Returns None unless the web server at this URL is the manager's API."""
+        """Lists the members through the manager's API at this URL, or returns None if another web server is there."""
         return None
 
     async def identity(
         self, url: str, connection: Connection, addresses: Collection[str], port: int
     ) -> Identity | None:
-        """Returns None unless this is the manager's API, which its peers know at one of `addresses`, or by its `port`."""
+        """Returns what the manager's API at this URL says of its server, or None if it is no such API. Its peers know it
+        at one of `addresses`, or by its `port`.
+        """
         return None
 
     async def read_settings(self, node: Node, pids: Sequence[int] = ()) -> Json:
@@ -177,7 +180,7 @@ class Manager(ABC):
         """
 
     def failover_when_cut_off(self, settings: Json) -> Failover:
-        """As `failover`, for a leader that still runs, but is cut off or gives no answer."""
+        """Returns how long a failover may take if the leader still runs, but is cut off or silent."""
         return self.failover(settings)
 
     def processes(self, pids: Sequence[int]) -> list[int]:
@@ -185,7 +188,7 @@ class Manager(ABC):
         return []
 
     def coordinators(self, pids: Sequence[int]) -> list[str]:
-        """Returns the addresses at which those processes keep or check the leader's lock."""
+        """Returns the addresses at which the manager of this node keeps or checks the leader's lock."""
         return []
 
     def electors(self, node: Node) -> list[Elector]:
@@ -207,5 +210,5 @@ class Manager(ABC):
         return {}
 
     def switchover(self, captured: Captured) -> Switchover | None:
-        """Returns None unless this manager's `capture` gave `captured`."""
+        """Returns the switchover for `captured`, or None unless this manager's `capture` gave it."""
         return None

@@ -12,7 +12,7 @@ from engine.kinds import Failover
 from engine.parameters import param
 from engine.records.samples import Status
 from engine.registry import Registry
-from engine.target import Node, Target, identity
+from engine.target import Node, Target, normalize_address
 from engine.target.connection import Connection
 from engine.target.followers import Follower
 from engine.wire import Overload, WireError
@@ -42,17 +42,17 @@ ODD_ANSWER = (ArithmeticError, AttributeError, LookupError, TypeError, ValueErro
 
 
 def unanswered(error: WireError | OSError) -> Reading:
-    """The reading of a check that got no answer."""
+    """Returns the reading of a check that got no answer."""
     return Reading(False, str(error), Status.OVERLOAD if isinstance(error, Overload) else Status.CONNECTION)
 
 
-def untested(why: str) -> Reading:
-    """The reading of a check that chaosboard could not make. The node counts as neither up nor down."""
+def untested_reading(why: str) -> Reading:
+    """Returns the reading of a check that could not be made. The node is neither up nor down."""
     return Reading(False, why, Status.UNTESTED)
 
 
 def too_late(timeout: float) -> Reading:
-    """The reading of a check that took longer than `timeout` seconds."""
+    """Returns the reading of a check that took longer than `timeout` seconds."""
     return Reading(False, f"no answer within {timeout:g} s", Status.TIMEOUT)
 
 
@@ -78,31 +78,31 @@ class Session(ABC):
         """Checks the node. Never raises: errors are readings. The caller sets the timeout."""
 
     def explain(self, reading: Reading) -> Reading:
-        """The reading of a failed check, with its cause where the session knows more."""
+        """Returns the reading of a failed check, with its cause if the session knows more."""
         return reading
 
     def sampled_at(self) -> int | None:
-        """Where checks read stored measurements: when those of the last check were taken, in monotonic ns."""
+        """Returns when the stored measurements that the last check read were taken, in monotonic ns."""
         return None
 
     async def version(self) -> str:
-        """Product and version, as in `Valkey 9.1.2`; "" if the node does not tell. Raises WireError."""
+        """Returns product and version, as in `Valkey 9.1.2`, or "" if unknown. Raises WireError."""
         return ""
 
     async def cluster(self) -> str:
-        """A text that all members of the node's cluster share; "" if the node does not tell. Raises WireError."""
+        """Returns a text that all members of the node's cluster share, or "". Raises WireError."""
         return ""
 
     async def advertised(self) -> list[str]:
-        """The `host:port` of all nodes, as this one tells them to its clients. Raises WireError."""
+        """Returns the `host:port` of all nodes, as this one tells its clients. Raises WireError."""
         return []
 
     async def failover(self) -> Failover | None:
-        """How long a failover may take by the node's settings; None if it does not tell. Raises WireError."""
+        """Returns how long a failover may take by the node's settings, or None. Raises WireError."""
         return None
 
     async def failover_when_cut_off(self) -> Failover | None:
-        """As `failover`, for a leader that keeps running behind a partition."""
+        """Returns how long a failover may take if the leader keeps running behind a partition."""
         return await self.failover()
 
     async def _follower(self) -> Follower:
@@ -125,7 +125,7 @@ class Leads(ABC):
 
     @abstractmethod
     async def view(self) -> View:
-        """Raises WireError if the node does not answer."""
+        """Asks the node who it is and who leads. Raises WireError if it does not answer."""
 
 
 class Leadership(NamedTuple):
@@ -136,7 +136,7 @@ class Leadership(NamedTuple):
 
 
 def nodes_param() -> Any:
-    """The parameter `nodes` of a probe; see `Probe.joins`."""
+    """Declares a probe's parameter `nodes`: whether any node or all of them must respond."""
     return param("any", choices=("any", "all"), help="Nodes that must respond for the service to be up.")
 
 
@@ -162,37 +162,37 @@ class Probe(ABC):
     usual_timeout: ClassVar[float] = 1.0  # likewise
 
     def __init_subclass__(cls) -> None:
-        """A built-in probe has the programs and ports of its kind."""
+        """Gives a built-in probe the programs and ports of its kind."""
         name = REGISTRY.name_of(cls)
         if REGISTRY.modules.get(name) == cls.__module__ and name in KINDS.built_in():
             cls.programs, cls.ports = KINDS.get(name).programs, KINDS.get(name).ports
 
     @classmethod
     def leadership(cls, connection: Connection) -> Leadership | None:
-        """None if the probe can't find the leader of a service with this connection."""
+        """Returns how to watch the leader, or None if the probe can't find it with this connection."""
         return Leadership(overlap=math.inf if cls.needs_quorum else 0.0) if cls.leads else None
 
     @property
     def needs_port(self) -> bool:
-        """Whether it can't check a node without an address."""
+        """Returns whether the probe needs a node's address to check it."""
         return self.connects
 
     @property
     def per_node(self) -> bool:
-        """Whether each node is checked. If not, one check counts for all nodes."""
+        """Returns whether each node is checked. If not, one check counts for all nodes."""
         return True
 
     @property
     def joins(self) -> str:
-        """Whether the service is good if `any` of its nodes is, or only if `all` are."""
+        """Returns `any` if one good node makes the service good, or `all` if every node must be good."""
         return str(getattr(self, "nodes", "any"))
 
     def reach(self) -> "Probe":
-        """The same probe, but good if the system answers at all, in whatever state."""
+        """Returns a variant of the probe that passes if the system answers at all, in whatever state."""
         return self
 
     def line(self, connection: Connection) -> str:
-        """The request of one check in a few words and without secrets, as in `GET /books`; "" if it has none."""
+        """Describes one check in a few words and without secrets, as in `GET /books`, or returns ""."""
         return ""
 
     @abstractmethod
@@ -211,27 +211,27 @@ __all__ = [
     "Reading",
     "Session",
     "View",
-    "identity",
     "kinds",
     "leadership_of",
     "nodes_param",
+    "normalize_address",
     "too_late",
     "unanswered",
-    "untested",
+    "untested_reading",
     "usual_for",
 ]
 
 
 def kinds() -> list[str]:
-    """The kinds of service."""
+    """Returns the names of all kinds of service."""
     return sorted({*KINDS.names(), *(name for name, probe in REGISTRY if probe.is_kind)})
 
 
 def leadership_of(service: Target) -> Leadership | None:
-    """None if the service has no leader that its probe can find."""
+    """Returns how to watch the service's leader, or None if its probe can't find one."""
     return REGISTRY.get(service.kind).leadership(service.connection) if service.kind in REGISTRY else None
 
 
 def usual_for(kind: str) -> str:
-    """The name of the probe that checks a service of this kind by default."""
+    """Returns the name of the probe that checks a service of this kind by default."""
     return kind if kind in REGISTRY and REGISTRY.get(kind).is_kind else "tcp"

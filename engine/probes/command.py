@@ -3,9 +3,9 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine.errors import Refused
-from engine.host.commands import CommandLine, Running, ending, variables_of
+from engine.host.commands import CommandLine, Running, describe_exit, variables_of
 from engine.parameters import param
-from engine.probes import GOOD, Probe, Reading, Session, nodes_param, untested
+from engine.probes import GOOD, Probe, Reading, Session, nodes_param, untested_reading
 from engine.target import Node
 from engine.target.connection import Connection
 
@@ -47,11 +47,11 @@ class _Session(Session):
 
     async def look(self) -> Reading:
         if len(self._running) >= MAX_RUNNING:  # the earlier ones will time out, and count as failed
-            return untested(f"{MAX_RUNNING} earlier commands still run; check less often")
+            return untested_reading(f"{MAX_RUNNING} earlier commands still run; check less often")
         try:
             running = self._probe.start(variables_of(self._node))
         except Refused as error:
-            return untested(str(error))
+            return untested_reading(str(error))
         self._running.add(running)
         try:
             while (status := running.status()) is None:
@@ -62,11 +62,11 @@ class _Session(Session):
         if status == 0:
             return GOOD
         why = (
-            f"{ending(status)}: {running.lines()[-1].strip()[:MAX_LINE]}"
+            f"{describe_exit(status)}: {running.lines()[-1].strip()[:MAX_LINE]}"
             if self._node.quotable and any(running.lines())
-            else ending(status)
+            else describe_exit(status)
         )
-        return untested(why) if status in CANNOT_RUN else Reading(False, why)
+        return untested_reading(why) if status in CANNOT_RUN else Reading(False, why)
 
     async def close(self) -> None:
         for running in list(self._running):

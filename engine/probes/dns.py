@@ -54,7 +54,7 @@ class _Session(Session):
 
         query = message.make_query(self._probe.name, self._probe.type, id=next(self._ids))
         try:
-            answer = await (await self._open()).ask(query)
+            answer = await (await self._open_socket()).ask(query)
         except (OSError, WireError) as error:
             return unanswered(error if isinstance(error, WireError) else NotConnected(reason(error)))
         except ValueError:
@@ -63,7 +63,7 @@ class _Session(Session):
             return Reading(False, f"not found: {rcode.to_text(answer.rcode())}")
         return GOOD
 
-    async def _open(self) -> "_Queries":
+    async def _open_socket(self) -> "_Queries":
         if self._queries is None:
             loop = asyncio.get_running_loop()
             records = await reach.resolve(self._node.host, self._node.port, socket.SOCK_DGRAM)

@@ -43,7 +43,7 @@ class _Session(Session):
         except WireError as error:
             return unanswered(error)
         if reply.code is not Code.OK:
-            return _failed(reply.code, reply.details if self._quotable else "")
+            return _reading_for_error(reply.code, reply.details if self._quotable else "")
         answer = b"".join(reply.messages)
         state = answer[1] if answer[:1] == b"\x08" and len(answer) == 2 else 0
         if state == 1:
@@ -54,7 +54,7 @@ class _Session(Session):
         await self._channel.close()
 
 
-def _failed(code: Code, details: str) -> Reading:
+def _reading_for_error(code: Code, details: str) -> Reading:
     shown = details or code.name.lower()
     if code is Code.UNAUTHENTICATED:
         return Reading(False, WANTS_LOGIN.within(after=f" ({shown})"))

@@ -71,7 +71,7 @@ class Http(Probe):
         return f"{self.method} {without_secrets(self.path or connection.path or '/')}"
 
     def session(self, node: Node) -> Session:
-        """The port and the good response of the service's connection are those of its own path."""
+        """Opens a session. For the connection's own path, its port and its expected response apply."""
         probe, usual = self, node.connection
         reader = roles.RoleReader(node) if usual.leader else None
         if self.path in ("", usual.path):
@@ -83,23 +83,24 @@ class Http(Probe):
                 node = replace(node, address=f"{node.address.rpartition(':')[0]}:{usual.port}")
         return _MemberSession(probe, node, reader) if reader else _Session(probe, node)
 
-    def reading(
+    def judge_answer(
         self, status: int, body: bytes, by: str = "", took: int = 0, sent: Mapping[str, str] | None = None
     ) -> Reading:
-        """The reading for an answer of the service. `sent` are the request's headers, which it must not repeat."""
-        return self._reading(Response(status, body, by, took=took), sent or {})
+        """Returns the reading for an answer. `sent` has the request's headers, which no error may repeat."""
+        return self._judge_response(Response(status, body, by, took=took), sent or {})
 
-    def _reading(
+    def _judge_response(
         self, answer: Response, sent: Mapping[str, str], secrets: Iterable[str] = (), *, quotable: bool = True
     ) -> Reading:
-        if not self._accepts(answer.status):
+        """Checks the response's status, text and JSON condition. Its error reveals no secret."""
+        if not self._accepts_status(answer.status):
             instead = f", not {', '.join(self.status)}" if self.status else ""
-            problem = _problem(answer.status, answer.body).within(after=instead)
+            problem = _diagnose_status(answer.status, answer.body).within(after=instead)
             body = text_of(answer.body[:MAX_READ], answer.content_type).encode()
             words = error_of(body, sent, secrets) if quotable else ""
             text, cause = f"{problem}: {words}" if words else problem, statuses.cause(answer.status, words)
             return Reading(False, Diagnosis(text, problem.field, problem, cause=cause))
-        if self.contains and not self._is_in(answer):
+        if self.contains and not self._has_expected_text(answer):
             part = "" if answer.whole else f" in its first {MAX_SEARCHED >> 20} MiB"
             return Reading(False, f"the response does not contain {self.contains!r}{part}")
         if self._condition:
@@ -109,15 +110,15 @@ class Http(Probe):
                 return Reading(False, why)
         return Reading(True, by=answer.by.rpartition(", ")[2], took=answer.took)  # nginx lists all it tried
 
-    def _accepts(self, status: int) -> bool:
+    def _accepts_status(self, status: int) -> bool:
         return status in self._statuses if self.status else 200 <= status < 400
 
-    def _is_in(self, answer: Response) -> bool:
+    def _has_expected_text(self, answer: Response) -> bool:
         return self.contains.encode() in answer.body or self.contains in answer.text
 
     def _is_decided_by(self, start: Response) -> bool:
-        """Whether the rest of the body can't change the reading."""
-        return not self._accepts(start.status) or (not self.json and self._is_in(start))
+        """Returns whether the start of a response decides the check, so that the rest can be skipped."""
+        return not self._accepts_status(start.status) or (not self.json and self._has_expected_text(start))
 
 
 class _Origin(NamedTuple):
@@ -127,7 +128,7 @@ class _Origin(NamedTuple):
 
     @property
     def authority(self) -> str:
-        """For the header Host. It has no usual port, with which some servers don't find their site."""
+        """Returns the value of the Host header. It omits the usual port, which confuses some servers."""
         host = f"[{self.host}]" if ":" in self.host else self.host
         return host if self.port == PORTS[self.scheme] else f"{host}:{self.port}"
 
@@ -158,21 +159,21 @@ class _Session(Session):
                 answer = await self._browse(self._pool, self._request)
             else:
                 answer = await self._ask(self._origin, self._path)
-            if self._follows and _redirects(answer):
-                answer = await self._follow(answer)
+            if self._follows and _is_redirect(answer):
+                answer = await self._follow_redirects(answer)
         except WireError as error:
             return unanswered(error)
-        return self._probe._reading(answer, self._headers, self._secrets, quotable=self._quotable)
+        return self._probe._judge_response(answer, self._headers, self._secrets, quotable=self._quotable)
 
-    async def _follow(self, answer: Response) -> Response:
-        """The answer at the end of all redirects, because that page may be an error."""
+    async def _follow_redirects(self, answer: Response) -> Response:
+        """Returns the response at the end of all redirects, because that page may be an error."""
         origin, path = self._origin, self._path
         cookies, visits = Cookies(), Counter[tuple[_Origin, str]]()
-        while _redirects(answer):
+        while _is_redirect(answer):
             cookies.keep(
                 origin.host, path.partition("?")[0], answer.cookies, any_domain=origin == self._origin
             )
-            origin, path = _destination(
+            origin, path = _redirect_destination(
                 f"{origin.scheme}://{origin.authority}{path}", answer.location, self._quotable
             )
             visits[origin, path] += 1
@@ -195,11 +196,11 @@ class _Session(Session):
         return await pool.request(method, path, headers, self._skim)
 
     async def _browse(self, pool: Pool, request: bytes) -> Response:
-        """Once the server has kept a connection, to close one under a check is a failure."""
+        """Sends a request. Once the server has kept a connection, closing one under a check is a failure."""
         return await pool.browse(request, is_calm=not pool.has_kept, head=self._head, skim=self._skim)
 
     def _headers_for(self, origin: _Origin, cookie: str = "") -> dict[str, str]:
-        """Only the service itself gets the login and the other headers of its connection."""
+        """Returns the request's headers. Only the service itself gets those of its connection."""
         own = origin == self._origin
         host = (own and self._connection.host) or origin.authority
         headers = with_usual_headers(host, self._headers if own else {})
@@ -243,12 +244,12 @@ class _MemberSession(_Session, Leads):
         await self._reader.aclose()
 
 
-def _redirects(answer: Response) -> bool:
+def _is_redirect(answer: Response) -> bool:
     return bool(answer.location) and 300 <= answer.status < 400
 
 
-def _destination(url: str, location: str, quotable: bool) -> tuple[_Origin, str]:
-    """Origin and path to which the page at `url` redirects. Raises Lost if that is no web page."""
+def _redirect_destination(url: str, location: str, quotable: bool) -> tuple[_Origin, str]:
+    """Returns the origin and path to which `url` redirects. Raises Lost if that is no web page."""
     try:
         parts = urlsplit(urljoin(url, location))
         host = ascii_host(unquote(parts.hostname or "")).lower()
@@ -261,8 +262,8 @@ def _destination(url: str, location: str, quotable: bool) -> tuple[_Origin, str]
     raise Lost(f"it redirects to {shown}, which is not a web page")
 
 
-def _problem(status: int, body: bytes) -> Diagnosis:
-    """The status in words, with advice for the most frequent causes."""
+def _diagnose_status(status: int, body: bytes) -> Diagnosis:
+    """Returns the status in words, with advice for the most frequent causes."""
     if status == 401:
         return WANTS_LOGIN.within("status 401: ")
     if status == 400 and re.search(rb"HTTPS (server|port)|SSL-enabled", body):

@@ -1,7 +1,7 @@
 import asyncio
 from dataclasses import dataclass, field
 
-from engine.host.simulated import wrong
+from engine.host.simulated import active_faults
 from engine.probes import GOOD, Probe, Reading, Session, nodes_param
 from engine.records.samples import Status
 from engine.target import Node
@@ -32,7 +32,7 @@ class _Session(Session):
 
     async def look(self) -> Reading:
         async with self.polling:
-            while (state := wrong(self.node)).get("paused"):
+            while (state := active_faults(self.node)).get("paused"):
                 await asyncio.sleep(self.interval)
                 self.interval = min(self.interval * 1.01, MAX_POLL_INTERVAL)
         self.interval = POLL_INTERVAL

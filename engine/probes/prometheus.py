@@ -9,7 +9,7 @@ import orjson
 from engine.errors import Refused
 from engine.formats.text import shorten
 from engine.parameters import build, param
-from engine.probes import GOOD, ODD_ANSWER, Probe, Reading, Session, untested
+from engine.probes import GOOD, ODD_ANSWER, Probe, Reading, Session, untested_reading
 from engine.probes.shared.promql import EXAMPLE, age_query, condition
 from engine.records.samples import Status
 from engine.runtime.clock import NS, now_ns
@@ -69,6 +69,7 @@ class Prometheus(Probe):
         return False
 
     def server(self) -> Node:
+        """Returns Prometheus itself as a node, with its address and login."""
         _, address, given = from_url(self.url)
         own = {name: getattr(self, name) for name in ("user", "password", "token", "headers", "ca")}
         return Node("prometheus", address, connection=replace(build(Connection, given), **own))
@@ -95,28 +96,31 @@ class _Session(Session):
             scraped = await self._scraped_at()  # first, so that the values are at least as new
             answer = await self._ask(self._condition.query)
         except (WireError, OSError, Refused) as error:
-            return untested(f"Prometheus at {self._server.address}: {error}")
+            return untested_reading(f"Prometheus at {self._server.address}: {error}")
         try:
             body = orjson.loads(answer.body)
             if body["status"] != "success":
-                return untested(f"Prometheus refused the query: {body['error']}")
-            reading = self._judged(body["data"])
+                return untested_reading(f"Prometheus refused the query: {body['error']}")
+            reading = self._judge_result(body["data"])
             if (why := _why_partial(body)) and (reading.ok or not body["data"]["result"]):
-                return untested(f"the response may lack series: {why}")
+                return untested_reading(f"the response may lack series: {why}")
             self._sampled_at = scraped
             return reading
         except ODD_ANSWER:
             what = "no query result" if answer.status == 200 else f"status {answer.status}"
-            return untested(f"Prometheus at {self._server.address}: {what}")
+            return untested_reading(f"Prometheus at {self._server.address}: {what}")
 
     async def _ask(self, query: str) -> Response:
-        """With `partial_response`, Thanos fails instead of leaving out a store that is down."""
+        """Sends a query. Without partial responses, Thanos fails instead of omitting a store that is down."""
         body = urlencode({"query": query, "partial_response": "false"}).encode()
         headers = {**FORM, **self._server.connection.request_headers()}
         return await self._pool.request("POST", self._path, body, headers)
 
     async def _scraped_at(self) -> int | None:
-        """An instant query repeats the last scrape. The age is by the server's clock, which may differ from ours."""
+        """Returns when the query's series were last scraped, in monotonic ns, or None if unknown.
+
+        An instant query repeats the last scrape. It asks for the age, since the server's clock may differ from ours.
+        """
         if self._age_query:
             asked, answer = now_ns(), await self._ask(self._age_query)
             with suppress(*ODD_ANSWER):
@@ -126,24 +130,27 @@ class _Session(Session):
     def sampled_at(self) -> int | None:
         return self._sampled_at
 
-    def _judged(self, data: Any) -> Reading:
+    def _judge_result(self, data: Any) -> Reading:
+        """Returns a good reading if every series meets the condition. `no_data` decides without any."""
         if data["resultType"] not in ("scalar", "vector"):
-            return untested(f"the query returns a {data['resultType']}; use a function such as rate()")
+            return untested_reading(
+                f"the query returns a {data['resultType']}; use a function such as rate()"
+            )
         series = data["result"] if data["resultType"] == "vector" else [{"value": data["result"]}]
         values = [(float(one["value"][1]), one.get("metric") or {}) for one in series]
         known = [(value, labels) for value, labels in values if not math.isnan(value)]
         for value, labels in known:
             if not self._condition.holds(value):
                 _, sign, bound = self._condition
-                return Reading(False, f"{value:.3g} is not {sign} {bound:g}{_place(labels)}")
+                return Reading(False, f"{value:.3g} is not {sign} {bound:g}{_describe_labels(labels)}")
         if known or self._no_data == "good":
             return GOOD
         why = "the query returned NaN" if values else "the query returned no data"
-        return Reading(False, why) if self._no_data == "bad" else untested(why)
+        return Reading(False, why) if self._no_data == "bad" else untested_reading(why)
 
     def explain(self, reading: Reading) -> Reading:
         if reading.why is Status.TIMEOUT:
-            return untested(f"Prometheus at {self._server.address}: {reading.error}")
+            return untested_reading(f"Prometheus at {self._server.address}: {reading.error}")
         return reading
 
     async def close(self) -> None:
@@ -151,11 +158,11 @@ class _Session(Session):
 
 
 def _why_partial(body: Any) -> str:
-    """The warning of a store that did not answer. Prometheus' remarks on the query itself begin with `PromQL`."""
+    """Returns why the result may be partial, or "". Warnings that begin with `PromQL` don't count."""
     warnings = (warning for warning in body.get("warnings") or () if not warning.startswith("PromQL "))
     return next(warnings, "it is marked as partial" if body.get("isPartial") else "")
 
 
-def _place(labels: dict[str, str]) -> str:
+def _describe_labels(labels: dict[str, str]) -> str:
     pairs = ", ".join(f"{name}={value}" for name, value in labels.items() if name != "__name__")
     return f" for {pairs}" if pairs else ""

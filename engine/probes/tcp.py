@@ -55,7 +55,7 @@ class _Session(Session):
     def __init__(self, node: Node) -> None:
         self._address = node.host, node.port
         self._tls, self._server_name = node.connection.context(), node.connection.server_name
-        self._expects_ban = bool(kinds.of(node.kind).ban) or self._address in _banning
+        self._expects_ban = bool(kinds.facts_of(node.kind).ban) or self._address in _banning
         _banning.discard(self._address)  # until it greets again: another server may have the port by now
         self._checks = 0
         self._unknown_until = 0.0
@@ -64,7 +64,7 @@ class _Session(Session):
     async def look(self) -> Reading:
         try:
             if self._expects_ban:
-                return await self._shake_hands()
+                return await self._check_with_handshake()
             if self._may_be_ssh():
                 await open_halfway(*self._address)
                 return unanswered(NotConnected(NO_TLS)) if self._tls else GOOD
@@ -94,15 +94,18 @@ class _Session(Session):
         return self._listener is None or (self._listener.done() and self._checks % LISTEN_EVERY == 0)
 
     async def _connect_and_listen(self) -> None:
-        """Only the first time does the server have to wait: one without threads serves nobody else meanwhile."""
+        """Connects, and waits for the server's greeting in the background.
+
+        Only the first connection keeps the server waiting, since one without threads serves nobody else meanwhile.
+        """
         began = time.monotonic()
         reader, writer = await open_connection(*self._address)
         self._unknown_until = self._unknown_until or time.monotonic() + FIRST_GREETING_TIMEOUT
         patience = 0.0 if self._listener else GREETING_DELAY + 2 * (time.monotonic() - began)
-        self._listener = asyncio.create_task(self._listen(reader, writer, patience))
+        self._listener = asyncio.create_task(self._await_greeting(reader, writer, patience))
         self._listener.add_done_callback(lambda _: writer.transport.abort())
 
-    async def _listen(
+    async def _await_greeting(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, patience: float
     ) -> None:
         with suppress(*BROKEN):
@@ -112,28 +115,29 @@ class _Session(Session):
                 except TimeoutError:
                     writer.write_eof()  # a silent server now closes, and a late greeting still arrives
                     greeting = await reader.read(64)
-                await self._answer(greeting, reader, writer)
+                await self._answer_greeting(greeting, reader, writer)
 
-    async def _shake_hands(self) -> Reading:
+    async def _check_with_handshake(self) -> Reading:
+        """Checks a server that blocks hosts after broken handshakes, and ends the handshake properly."""
         await handshakes.wait_for_room(self._address)
         reader, writer = await open_connection(*self._address)
 
         async def handshake() -> str:
             with suppress(*BROKEN), closing(writer):
-                return await self._answer(await reader.read(64), reader, writer)
+                return await self._answer_greeting(await reader.read(64), reader, writer)
             return ""
 
         if blocked := await handshakes.complete(self._address, handshake(), lambda: writer.transport):
             return Reading(False, blocked)
         return unanswered(NotConnected(NO_TLS)) if self._tls else GOOD
 
-    async def _answer(
+    async def _answer_greeting(
         self, greeting: bytes, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> str:
-        """The server's error if it blocks this host."""
+        """Notes what server has greeted, and ends its handshake. Returns its error if it blocks this host."""
         if greeting.startswith(SSH_GREETINGS):
             _ssh_servers.add(self._address)
-        elif facts := kinds.banning(greeting):
+        elif facts := kinds.find_banning_kind(greeting):
             _banning.add(self._address)
             self._expects_ban = True
             return await facts.end_handshake(greeting, reader, writer)

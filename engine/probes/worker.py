@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine.errors import EngineError
-from engine.probes import GOOD, Probe, Reading, Session, nodes_param, untested
+from engine.probes import GOOD, Probe, Reading, Session, nodes_param, untested_reading
 from engine.records.samples import Status
 from engine.target import Node
 from engine.target.connection import Connection
@@ -44,21 +44,21 @@ class _Session(Session):
     async def look(self) -> Reading:
         now = time.monotonic()
         if self._question is None or (self._question.done() and now - self._asked_at >= self._max_age):
-            self._question, self._asked_at = asyncio.create_task(asyncio.to_thread(self._ask)), now
+            self._question, self._asked_at = asyncio.create_task(asyncio.to_thread(self._ask_driver)), now
         return await asyncio.shield(self._question)
 
-    def _ask(self) -> Reading:
+    def _ask_driver(self) -> Reading:
         if self._driver is None:
-            return untested(f"{self._node.name} has no driver that can tell whether it is running")
+            return untested_reading(f"{self._node.name} has no driver that can tell whether it is running")
         try:
             why = self._driver.why_not_running(self._node)
         except EngineError as error:
-            return untested(str(error))
+            return untested_reading(str(error))
         return Reading(False, why, Status.CONNECTION) if why else GOOD
 
     def explain(self, reading: Reading) -> Reading:
         if reading.why is Status.TIMEOUT:
-            return untested(f"the {self._node.control} driver gave {reading.error}")
+            return untested_reading(f"the {self._node.control} driver gave {reading.error}")
         return reading
 
     async def close(self) -> None:

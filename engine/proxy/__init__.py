@@ -122,7 +122,9 @@ def path(folder: Path) -> Path:
 
 
 def call(folder: Path, message: Order) -> Answer:
-    """The proxy's answer. Raises Gone if no proxy runs, Unreachable if it is silent, EngineError if it refuses."""
+    """Sends an order to the link proxy and returns its answer. Raises Gone if none runs, Unreachable if it is silent,
+    EngineError if it refuses.
+    """
     try:
         answer: Answer | None = json_line.call(path(folder), message, ANSWER_TIMEOUT)
     except (ConnectionError, FileNotFoundError):

@@ -13,7 +13,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from engine.host.network.segments import Ends, packed, text_of
+from engine.host.network.segments import Ends, pack_address, text_of
 from engine.host.network.tcp_sockets import SYN_SENT, Sockets
 from engine.proxy import file_limit
 from engine.proxy.links.side import Side
@@ -51,14 +51,14 @@ class _Link(Protocol):
 
 
 class Handshakes:
-    """Those that wait at one link. To be used in the network namespace of its callers."""
+    """The attempts to connect that one link leaves unanswered. Use it in the network namespace of the callers."""
 
     def __init__(self, link: _Link) -> None:
         self._link = link
         self._held: dict[int, Handshake] = {}  # by inode
 
     def add(self, handshake: Handshake) -> None:
-        """Answers it at once, unless a toxic holds the handshakes of its opener."""
+        """Answers an attempt to connect at once, or keeps it waiting if a toxic holds its opener's handshakes."""
         if not (toxics := self._link.down.holding_handshakes(handshake.opener)):
             return handshake.answer(handshake)
         for toxic in toxics:
@@ -77,7 +77,7 @@ class Handshakes:
         """Ends the waits that are over. Returns the new attempts to reach `listener`, by their inodes."""
         host, port = listener.getsockname()[:2] if listener else ("", 0)
         ports = {port, *(handshake.ends.destination_port for handshake in self._held.values())}
-        waiting = self._waiting(ports)
+        waiting = self._list_connecting_sockets(ports)
         for handshake in list(self._held.values()):
             if not waiting.pop(handshake.inode, None):
                 self._abandon(handshake, now)
@@ -87,7 +87,7 @@ class Handshakes:
                 handshake.answer(handshake)
         return {inode: ends for inode, ends in waiting.items() if _reaches(ends, host, port)}
 
-    def _waiting(self, ports: set[int]) -> dict[int, Ends]:
+    def _list_connecting_sockets(self, ports: set[int]) -> dict[int, Ends]:
         known = {inode: handshake.ends for inode, handshake in self._held.items()}
         try:
             with closing(Sockets()) as sockets:
@@ -119,11 +119,13 @@ def _withdraw(handshakes: Iterable[Handshake]) -> None:
 def _reaches(ends: Ends, host: str, port: int) -> bool:
     is_local = ends.source == ends.destination or ipaddress.ip_address(ends.destination).is_loopback
     is_any = host == "::" or (host == "0.0.0.0" and ends.family == socket.AF_INET)
-    return ends.destination_port == port and (ends.destination == packed(host) or (is_any and is_local))
+    return ends.destination_port == port and (ends.destination == pack_address(host) or (is_any and is_local))
 
 
 def accept(listener: socket.socket, ends: Ends) -> socket.socket | None:
-    """A connection to the caller that waits for `listener`. None if that fails: the caller will then try again."""
+    """Completes a waiting caller's handshake by connecting to it from the listener's address. Returns None on failure,
+    and the caller then retries.
+    """
     if not file_limit.take(2):
         return None
     client = None

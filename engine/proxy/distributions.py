@@ -10,17 +10,17 @@ _DEVIATION = math.sqrt(_SHAPE / ((_SHAPE - 1) ** 2 * (_SHAPE - 2)))
 
 
 def uniform(mean: float, spread: float) -> float:
-    """Any value between mean - spread and mean + spread is as likely."""
+    """Draws a value evenly from between mean - spread and mean + spread."""
     return random.uniform(mean - spread, mean + spread)
 
 
 def normal(mean: float, spread: float) -> float:
-    """`spread` is the standard deviation."""
+    """Draws a normally distributed value, with `spread` as the standard deviation."""
     return random.gauss(mean, spread)
 
 
 def pareto(mean: float, spread: float) -> float:
-    """Mostly a little below the mean, and rarely far above it. `spread` is the standard deviation."""
+    """Draws a value that is mostly a little below the mean, and rarely far above it. `spread` is the standard deviation."""
     return mean + spread * (random.paretovariate(_SHAPE) - _AVERAGE) / _DEVIATION
 
 

@@ -43,7 +43,9 @@ _READERS: dict[tuple[str, ...], tuple[str, Callable[..., Attributes]]] = {
 
 
 def toxics(mark: str, how: Mapping[str, Any], until: float, protocol: str = "tcp") -> list[Toxic]:
-    """The toxics for a link of `protocol`. Raises ValueError, TypeError or KeyError if `how` is malformed."""
+    """Translates the disturbance `how` into toxics for a link of `protocol`. Raises ValueError, TypeError or KeyError if
+    it is malformed.
+    """
     options = {key: value for key, value in how.items() if value is not None and value is not False}
     streams = STREAMS[options.pop("direction", "both")]
     toxics = []
@@ -51,24 +53,24 @@ def toxics(mark: str, how: Mapping[str, Any], until: float, protocol: str = "tcp
         if keys[0] in options:
             attributes = read(**{key: options.pop(key) for key in keys if key in options})
             for stream in streams[:1] if type in _WHOLE_CONNECTION and protocol == "tcp" else streams:
-                toxics.append(_toxic(mark, type, stream, attributes, until))
+                toxics.append(_build_toxic(mark, type, stream, attributes, until))
     toxics += [
-        _toxic(mark, type, "upstream", options.pop(type), until)
+        _build_toxic(mark, type, "upstream", options.pop(type), until)
         for type in _REQUEST_TOXICS
         if type in options
     ]
     if at := options.pop("hang", None):
         attributes = {"connect": at == "connect", "first_only": options.pop("first_only", False)}
-        toxics.append(_toxic(mark, "hang", "downstream", attributes, until))
+        toxics.append(_build_toxic(mark, "hang", "downstream", attributes, until))
     for type, stream in (("half_open", "downstream"), ("disconnect", "upstream")):
         if options.pop(type, None):
-            toxics.append(_toxic(mark, type, stream, {}, until))
+            toxics.append(_build_toxic(mark, type, stream, {}, until))
     if options:
         raise ValueError(f"unknown: {', '.join(options)}")
     return toxics
 
 
-def _toxic(mark: str, type: str, stream: str, attributes: Attributes, until: float) -> Toxic:
+def _build_toxic(mark: str, type: str, stream: str, attributes: Attributes, until: float) -> Toxic:
     kind = kind_of(type)
     assert kind is not None
     defaults = {**kind.attributes, **kind.extra_attributes}

@@ -12,7 +12,7 @@ _taken = 0
 
 
 def raise_limit() -> None:
-    """As far as this user may."""
+    """Raises this process's limit of open files as far as its user may."""
     global _limit
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     for limit in (WANTED, hard):

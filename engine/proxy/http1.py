@@ -37,7 +37,7 @@ class Requests:
         return self._other
 
     def cut(self, data: bytes) -> Iterator[tuple[Head | None, bytes]]:
-        """The pieces of `data`: a parsed head with its bytes, or None with the bytes of a body."""
+        """Splits `data` into pieces, and yields each request's parsed head with its bytes, or None with other bytes."""
         data, self._rest = self._rest + data, b""
         while data:
             if self._other:
@@ -59,11 +59,12 @@ class Requests:
                 yield head, piece
 
     def end(self) -> bytes:
-        """Takes out the incomplete rest."""
+        """Returns and forgets the incomplete rest of the stream."""
         rest, self._rest = self._rest, b""
         return rest
 
     def _next_head(self, data: bytes) -> tuple[Head | None, bytes, bytes]:
+        """Returns the parsed head at the start of `data`, its bytes, and the rest. An incomplete head is kept for later."""
         end = _framing.end_of_fields(data)
         if end is None and len(data) < MAX_HEAD and _may_begin(data):
             self._rest = data
@@ -79,6 +80,7 @@ class Requests:
         return Head(first[1].decode(), first[2].decode("latin-1")), head, data[end:]
 
     def _next_chunk(self, data: bytes) -> tuple[bytes, bytes]:
+        """Splits the size line of the next chunk off `data`, and returns it with the rest."""
         try:
             end = self._read_size(data)
         except _framing.BadChunk:

@@ -55,7 +55,7 @@ def run(loop: Loop, mark: str, work: Work, alive: Callable[[], bool], ready: Cal
         loop.after(RENEW_INTERVAL, renew)
 
     _folder(mark).mkdir(parents=True, exist_ok=True, mode=0o700)
-    with _short(_folder(mark)) as folder:
+    with _short_path(_folder(mark)) as folder:
         Responder(loop, listen_at(proxy.path(folder)), respond)
     ready()
     loop.after(RENEW_INTERVAL, renew)
@@ -70,16 +70,18 @@ def run(loop: Loop, mark: str, work: Work, alive: Callable[[], bool], ready: Cal
 
 
 def call(mark: str, order: Order) -> Answer:
-    """The answer of the process of the undo record `mark`. Raises as `engine.proxy.call`."""
+    """Sends an order to the process of the undo record `mark`, and returns its answer. Raises what `engine.proxy.call`
+    does.
+    """
     try:
-        with _short(_folder(mark)) as folder:
+        with _short_path(_folder(mark)) as folder:
             return proxy.call(folder, order)
     except FileNotFoundError:
         raise proxy.Gone("The link proxy is not running.") from None
 
 
 def marks() -> list[str]:
-    """Those of the processes that take orders, or have done so and are not rolled back."""
+    """Returns the marks of the processes that take orders, or did so and are not rolled back yet."""
     return sorted(folder.name for folder in (state.root() / "redirects").glob("*"))
 
 
@@ -107,7 +109,7 @@ def _folder(mark: str) -> Path:
 
 
 @contextlib.contextmanager
-def _short(folder: Path) -> Iterator[Path]:
+def _short_path(folder: Path) -> Iterator[Path]:
     """A path to the folder that is short enough for a unix socket."""
     descriptor = os.open(folder, os.O_PATH)
     try:

@@ -43,7 +43,7 @@ class Timer:
 
 
 class Loop:
-    """`now` is the estimated time of the current events, in monotonic nanoseconds."""
+    """An event loop on epoll. `now` is the estimated time of the current events, in monotonic nanoseconds."""
 
     def __init__(self) -> None:
         if not hasattr(select, "epoll"):
@@ -77,17 +77,17 @@ class Loop:
         self._epoll.modify(fd, EDGES)
 
     def replace_handler(self, fd: int, handler: Callable[[int], None]) -> None:
-        """As `rewatch`, but only reports later events."""
+        """Replaces the handler of `fd`, without reporting its current state as `rewatch` does."""
         self._handlers[fd] = handler
 
     def forget(self, fd: int) -> None:
-        """To be called before `fd` is closed."""
+        """Stops watching `fd`. Call it before `fd` is closed."""
         if self._handlers.pop(fd, None) is not None:
             with contextlib.suppress(OSError):
                 self._epoll.unregister(fd)
 
     def at(self, due: int, call: Callable[[], None]) -> Timer:
-        """Calls at `due`, in monotonic nanoseconds, and never earlier."""
+        """Schedules `call` for the time `due`, in monotonic nanoseconds, and never earlier."""
         timer = Timer(due, call)
         heapq.heappush(self._timers, (due, next(self._count), timer))
         return timer
@@ -96,11 +96,11 @@ class Loop:
         return self.at(time.monotonic_ns() + int(seconds * NS), call)
 
     def soon(self, call: Callable[[], None]) -> None:
-        """Calls after the current events, so that other connections have their turn."""
+        """Schedules `call` after the current events, so that other connections have their turn."""
         self._calls.append(call)
 
     def from_thread(self, call: Callable[[], None]) -> None:
-        """As `soon`, to be called from another thread."""
+        """Schedules `call` from another thread, and wakes the loop."""
         self._thread_calls.append(call)
         os.eventfd_write(self._thread_event, 1)
 

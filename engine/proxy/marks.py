@@ -16,7 +16,7 @@ MEASURE_LEASE = 30.0  # seconds for which calls are measured after the last read
 def answer(loop: Loop, link: Link, order: Order) -> Answer:
     """Carries out the order `disturb`, `clear` or `read`. Raises ValueError, TypeError or KeyError if it is malformed."""
     if order["do"] == "read" and order.get("calls"):
-        return {"marks": names(link), "calls": measure(loop, link, order)}
+        return {"marks": active_marks(link), "calls": measure(loop, link, order)}
     if order["do"] == "read" and "trace" in order:
         return trace(link, order)
     if order["do"] == "disturb":
@@ -26,7 +26,7 @@ def answer(loop: Loop, link: Link, order: Order) -> Answer:
         link.stop_measuring(order["mark"])
     elif order["do"] != "read":
         raise ValueError(f"unknown order {order['do']!r}")
-    result: Answer = {"marks": names(link)}
+    result: Answer = {"marks": active_marks(link)}
     if order.get("count"):
         result["hits"] = _hits(link)
     if obstacles := {toxic.mark: toxic.hits.obstacle for toxic in link.toxics() if toxic.hits.obstacle}:
@@ -52,7 +52,7 @@ def disturb(loop: Loop, link: Link, order: Order) -> None:
 
 
 def measure(loop: Loop, link: Link, order: Order) -> Reading:
-    """Begins to measure calls, or goes on. `clear` ends that, and so does the lease."""
+    """Starts or continues measuring the link's calls, and returns a reading. `clear` ends that, and so does its lease."""
     mark = order.get("mark", "")
     measurement = link.measure(mark, link.selected(order))
     if measurement.lease is not None:
@@ -62,8 +62,8 @@ def measure(loop: Loop, link: Link, order: Order) -> Reading:
 
 
 def trace(link: Link, order: Order) -> Answer:
-    """Reads the exchanges of a disturbance that traces them, and aims it. It can't revive one that has ended."""
-    answer: Answer = {"marks": names(link)}
+    """Aims the tracing disturbance of the order's mark, and returns its exchanges. It can't revive one that has ended."""
+    answer: Answer = {"marks": active_marks(link)}
     for toxic in link.toxics():
         if toxic.mark == order["mark"] and toxic.type == "fail_call":
             answer["exchanges"] = tracer_of(toxic).follow(cast("TraceOrder", order["trace"]))
@@ -74,7 +74,7 @@ def clear(link: Link, mark: str) -> None:
     link.remove(*(toxic for toxic in link.toxics() if toxic.mark == mark))
 
 
-def names(link: Link) -> list[str]:
+def active_marks(link: Link) -> list[str]:
     return list(dict.fromkeys(toxic.mark for toxic in link.toxics()))
 
 

@@ -47,13 +47,14 @@ class Orders:
         self._loop.after(IDLE_TIMEOUT / 4, self.end_when_idle)
 
     def restore(self, links: Sequence[succession.LinkState]) -> None:
-        """Goes on with the links of the program before."""
+        """Takes over the links of the proxy's predecessor."""
         for link_state in links:
-            link = self._make(link_state["listen"], link_state["upstream"])
+            link = self._build_link(link_state["listen"], link_state["upstream"])
             link.restore(link_state)
             self._links[link.name] = link
 
     def open_again(self) -> None:
+        """Opens the links that an earlier proxy has saved in the state directory."""
         for listen, upstream in (state.read(self._folder / "links.json") or {}).items():
             try:
                 self._open(listen, upstream)
@@ -69,7 +70,7 @@ class Orders:
         self._ordered = time.monotonic()
         try:
             message = json.loads(line)
-            return self._do(message)
+            return self._carry_out(message)
         except Refused as error:
             return {"error": str(error)}
         except OSError as error:
@@ -77,7 +78,7 @@ class Orders:
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
             return {"error": f"The link proxy does not understand the command: {error!r}."}
 
-    def _do(self, message: Order) -> Answer:
+    def _carry_out(self, message: Order) -> Answer:
         what, listen = message["do"], message.get("listen", "")
         if what == "hello":
             return {"links": self._upstreams(), "pid": os.getpid(), "version": proxy.version()}
@@ -103,8 +104,8 @@ class Orders:
         return marks.answer(self._loop, self._links[listen], message)
 
     def _open(self, listen: str, upstream: str) -> bool:
-        """Opens a link, or gives it another upstream address; whether it is new."""
-        link, known = self._make(listen, upstream), self._links.get(listen)
+        """Opens a link, or gives an open one another upstream address. Returns whether it is new."""
+        link, known = self._build_link(listen, upstream), self._links.get(listen)
         if known is None:
             link.start()
             self._links[listen] = link
@@ -114,7 +115,7 @@ class Orders:
             known.upstream = link.upstream
         return known is None
 
-    def _make(self, listen: str, upstream: str) -> Link:
+    def _build_link(self, listen: str, upstream: str) -> Link:
         link_type = PROTOCOLS["udp" if upstream.startswith(UDP) else "tcp"]
         address = upstream.removeprefix(UDP)
         split_address(address)
@@ -124,7 +125,7 @@ class Orders:
         return link
 
     def _succeed(self, command: Sequence[str], folder: str) -> Answer:
-        """Lets another program go on with the links, as soon as this order is answered."""
+        """Replaces this process's program by `command`, which takes over the links, as soon as this order is answered."""
         if self._files is None:
             raise Refused(
                 "This link proxy was started by hand, so chaosboard won't replace it.", "Start it again."
@@ -159,7 +160,7 @@ class Orders:
         link.tell_apart({name: tuple(processes) for name, processes in message["members"].items()})
 
     def _marks(self, listen: str) -> list[str]:
-        return marks.names(self._links[listen])
+        return marks.active_marks(self._links[listen])
 
     def _save(self) -> None:
         state.write(self._folder / "links.json", self._upstreams())

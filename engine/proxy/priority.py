@@ -16,7 +16,7 @@ LINGER = 1.0  # seconds after the last disturbance, in which what was held back 
 
 
 class Priority:
-    """`after(seconds, call)` calls later."""
+    """Raises this process's priority while a link is disturbed. `after(seconds, call)` schedules a call."""
 
     def __init__(self, after: Callable[[float, Callable[[], None]], object]) -> None:
         self._after = after
@@ -27,7 +27,7 @@ class Priority:
         self._used = 0.0  # seconds of processor time at the last check
 
     def update(self, link: object, disturbed: bool) -> None:
-        """To be called when `link` gets its first toxic or loses its last one; more calls do no harm."""
+        """Notes whether `link` has toxics, and raises the priority at the first one. Repeated calls do no harm."""
         if disturbed:
             self._disturbed.add(link)
         elif link in self._disturbed:
@@ -38,14 +38,14 @@ class Priority:
             _set_nice(NICE)
             _set_real_time(True)
             self._used = time.process_time()
-            self._after(CHECK_INTERVAL, self._check)
+            self._after(CHECK_INTERVAL, self._review_priority)
 
     @property
     def usual(self) -> bool:
         """Whether no disturbance goes on, and nothing of one is left to send."""
         return not self._raised
 
-    def _check(self) -> None:
+    def _review_priority(self) -> None:
         if not self._disturbed and time.monotonic() >= self._until:
             self._raised = False
             _set_real_time(False)
@@ -53,7 +53,7 @@ class Priority:
             return
         before, self._used = self._used, time.process_time()
         _set_real_time(self._used - before < MAX_USE * CHECK_INTERVAL)
-        self._after(CHECK_INTERVAL, self._check)
+        self._after(CHECK_INTERVAL, self._review_priority)
 
 
 def _set_nice(value: int) -> None:

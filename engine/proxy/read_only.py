@@ -17,10 +17,10 @@ class Session:
         self.asks_role = False  # the client has just asked whether its server takes writes
 
     def sent(self, data: bytes) -> bytes:
-        """Returns the bytes for the server."""
+        """Takes data from the client, and returns the bytes to pass on to the server."""
         self.why_unread = self.why_unread or (ENCRYPTED if Records.begin(data) else UNKNOWN)
         return data
 
     def answered(self, data: bytes) -> bytes:
-        """Returns the bytes for the client."""
+        """Takes data from the server, and returns the bytes to pass on to the client."""
         return data

@@ -55,7 +55,9 @@ def keep_links(folder: Path, inherited: int | None = None) -> None:
     with lock:
         loop = Loop()
         _prepare()
-        listener = succession.take(before["orders"]) if before else listen_at(proxy.path(folder))
+        listener = (
+            succession.socket_from_descriptor(before["orders"]) if before else listen_at(proxy.path(folder))
+        )
         orders = Orders(folder, loop, Resolver(loop), (lock.fileno(), listener.fileno()))
         if before:
             orders.restore(before["links"])

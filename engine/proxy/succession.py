@@ -79,7 +79,7 @@ def read(memory: int) -> State:
     return state
 
 
-def take(file: int) -> socket.socket:
+def socket_from_descriptor(file: int) -> socket.socket:
     taken = socket.socket(fileno=file)
     taken.setblocking(False)
     return taken

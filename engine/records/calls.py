@@ -72,6 +72,6 @@ class Place:
         return self.at
 
     def failed(self) -> None:
-        """The node did not answer well: with failover, the next one is taken."""
+        """Moves on to the next node after a bad answer, if the placement is failover."""
         if self.placement == "failover":
             self.at = (self.at + 1) % self.nodes

@@ -19,7 +19,7 @@ class StopReason(str):
 
 
 def ending_of(reason: str) -> Early:
-    """How a run ends that is stopped for this reason.
+    """Returns how a run ends that is stopped for this reason.
 
     Plain texts come from programs and rows that predate `StopReason`, where the first word marks a halt.
     """
@@ -29,7 +29,7 @@ def ending_of(reason: str) -> Early:
 
 
 def last_events(after: int, at: float, verdict: Verdict) -> list[Event]:
-    """The verdict and the phase `done`, numbered from `after` + 1."""
+    """Returns a run's last two events, the verdict and the phase `done`, numbered from `after` + 1."""
     return [
         Event(after + 1, at, "verdict", dict(verdict)),
         Event(after + 2, at, "phase", {"phase": "done", "text": ""}),

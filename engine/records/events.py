@@ -52,28 +52,28 @@ class Log:
         self._waiting.append(event)
 
     def flush(self) -> None:
-        """Returns when `emit` has taken all that was added so far.
+        """Writes the new events to the file, and hands them to `emit`.
 
         What a full disk refuses stays in memory, and goes to the file as soon as there is room.
         """
         if self._waiting:
-            self._write()
+            self._write_pending()
             batch, self._waiting = self._waiting, []
             self._emit(batch)
 
     def close(self) -> None:
         self.flush()
-        self._write()
+        self._write_pending()
         self._file.close()
 
-    def _write(self) -> None:
+    def _write_pending(self) -> None:
         with contextlib.suppress(OSError):
             while self._unwritten:
                 self._unwritten = self._unwritten[self._file.write(self._unwritten) :]
 
 
 def read(path: Path) -> list[Event]:
-    """The events in a run's file; a last line that was cut off is left out."""
+    """Returns the events in a run's file. A last line that was cut off is left out."""
     if not path.exists():
         return []
     events = []

@@ -100,10 +100,11 @@ class Writer:
         self._causes = bytearray()
 
     def add(self, scheduled: int, latency: int, probe: int, node: int, status: int, error: str = "") -> None:
-        number = self._number(error) if error else 0
+        number = self._number_of_text(error) if error else 0
         self._records += _RECORD.pack(scheduled, latency, probe, node, status, number)
 
-    def _number(self, text: str) -> int:
+    def _number_of_text(self, text: str) -> int:
+        """Returns the number of an error text, and queues the text for writing if it is new."""
         cause, text = cause_of(text), text[:_MAX_STRING_LENGTH]
         if text not in self._numbers and len(self._numbers) > _MAX_STRINGS:
             cause, text = Cause.OTHER, "more different errors than are kept"
@@ -147,8 +148,8 @@ class _GrowingFile:
         self._path = path
         self._offset = 0
 
-    def _new(self, whole: Callable[[bytes], int]) -> bytes:
-        """The complete records since the last read; `whole` says how many bytes of the data they are."""
+    def _read_new_records(self, whole: Callable[[bytes], int]) -> bytes:
+        """Returns the complete records since the last read. `whole` says how many bytes are complete."""
         try:
             if os.stat(self._path).st_size <= self._offset:  # as most of the time
                 return b""
@@ -168,7 +169,7 @@ class Tail(_GrowingFile):
     def read(self) -> "Samples":
         import numpy as np
 
-        records = self._new(lambda data: len(data) - len(data) % _RECORD.size)
+        records = self._read_new_records(lambda data: len(data) - len(data) % _RECORD.size)
         return np.frombuffer(records, _numpy_types()["DTYPE"])
 
 
@@ -176,11 +177,14 @@ class LineTail(_GrowingFile):
     """Follows a growing file of JSON lines."""
 
     def read(self) -> list[Any]:
-        return [json.loads(line) for line in self._new(lambda data: data.rfind(b"\n") + 1).splitlines()]
+        return [
+            json.loads(line)
+            for line in self._read_new_records(lambda data: data.rfind(b"\n") + 1).splitlines()
+        ]
 
 
 def complete_before(path: Path) -> int:
-    """The time (monotonic ns) before which no sample is missing in the file; 0 if its writer does not tell."""
+    """Returns the time (monotonic ns) before which the file lacks no sample, or 0 if unknown."""
     try:
         return int.from_bytes(path.with_suffix(COMPLETE).read_bytes(), "little")
     except FileNotFoundError:
@@ -188,17 +192,17 @@ def complete_before(path: Path) -> int:
 
 
 def load(path: Path) -> "Samples":
-    """Every complete record; none where there is no file."""
+    """Returns every complete sample in the file, or none if there is no file."""
     return Tail(path).read()
 
 
 def strings(path: Path) -> list[str]:
-    """The error texts by number; number 0 is no error. A torn last line is left out."""
+    """Returns the error texts by number, where 0 is no error. A torn last line is left out."""
     return ["", *map(str, LineTail(path).read())]
 
 
 def reasons(path: Path) -> list[Reason]:
-    """As `strings`, with their causes. The runs of releases up to 0.2.0 have none."""
+    """Returns the error texts by number, with their causes. Runs of releases up to 0.2.0 have none."""
     texts, known = strings(path), {cause.value: cause for cause in Cause}
     causes = dict(LineTail(path.with_suffix(CAUSES)).read())
     return [Reason(text, known.get(causes.get(i, ""), Cause.OTHER)) for i, text in enumerate(texts)]

@@ -25,11 +25,12 @@ class Verdict(StrEnum):
 
     @classmethod
     def of(cls, word: str) -> "Verdict":
+        """Returns the verdict for a stored word, such as `held`."""
         return cls(word)
 
 
 def worst(verdicts: Iterable[Verdict]) -> Verdict:
-    """The worst of all judgements; without any, UNKNOWN: nothing was tested."""
+    """Returns the worst verdict, or UNKNOWN without any, since nothing was tested then."""
     return max(verdicts, default=Verdict.UNKNOWN)
 
 

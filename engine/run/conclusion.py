@@ -11,7 +11,7 @@ from engine.judge.headline import details
 from engine.judge.result import Result
 from engine.records.ending import last_events
 from engine.records.events import Emit, Event, Log, Verdict, read
-from engine.runtime.crash import wording
+from engine.runtime.crash import log_wording_errors
 
 ERROR_FILE = "judge-error.txt"
 
@@ -37,7 +37,7 @@ def conclude(
             at = max(at, _last_rollback_time(records, events, at))
             log.add("fault", at, **{**event.data, **_final_state(records)})
     log.add("note", at, level="error", text=reason)
-    return judged(log, directory, at, ending, reason)
+    return analyze_and_finish(log, directory, at, ending, reason)
 
 
 def _final_state(records: list[undo.UndoRecord]) -> dict[str, str | None]:
@@ -58,12 +58,12 @@ def _last_rollback_time(records: list[undo.UndoRecord], events: list[Event], def
 
 def _verdict_details(result: Result) -> str:
     """Returns the reasons for the verdict in words, or "" if a bug keeps them from being worded."""
-    with wording("the reasons for the verdict"):  # logs and suppresses any exception
+    with log_wording_errors("the reasons for the verdict"):  # logs and suppresses any exception
         return details(result)
     return ""
 
 
-def judged(log: Log, directory: Path, at: float, ending: str, reason: str) -> Result:
+def analyze_and_finish(log: Log, directory: Path, at: float, ending: str, reason: str) -> Result:
     """Analyzes the run in `directory`, writes result.json, emits the last events, and returns the result.
 
     If the analysis itself fails, the verdict is inconclusive. `at` is the run's end, in seconds of the run.

@@ -198,7 +198,7 @@ class Injector(Preparer):
             self._settle_end(window)
         services = [*self.services, *filter(None, [window.step.destination])]
         self._socket_watches[window.id] = SocketWatch(window.step.fault, self.service_of(window), services)
-        self._set_state(window, "active", fault_texts.of_active(window))
+        self._set_state(window, "active", fault_texts.describe_active(window))
 
     def _settle_end(self, window: FaultWindow) -> None:
         """Lets the duration count from when the fault took effect on its last node, and moves the other nodes' ends there."""
@@ -320,7 +320,7 @@ class Injector(Preparer):
         Nothing is watched while another fault is in place, since that fault might be why a node exits.
         """
         is_first_verified_rollback = not window.healed_again and window.state == "clean"
-        if is_first_verified_rollback and Comeback.suits(window) and not self.unfinished():
+        if is_first_verified_rollback and Comeback.is_needed_after(window) and not self.unfinished():
             self._restart_watch = Comeback(window, self._start_timeout)
             self._restart_watch.start()
 
@@ -381,7 +381,7 @@ class Injector(Preparer):
 def outcome(state: Path, records: list[UndoRecord]) -> tuple[str, str]:
     """Returns the worst state that these undo records have on disk now, and what their verification found."""
     current = [r for record in records if (r := undo.record_of(state, record.id))]
-    return undo.worst_state(r.state for r in current), "; ".join(fault_texts.of_records(current))
+    return undo.worst_state(r.state for r in current), "; ".join(fault_texts.distinct_texts(current))
 
 
 def _wait_for_all(work: "list[Future[Any]]") -> None:

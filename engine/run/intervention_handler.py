@@ -63,7 +63,7 @@ class InterventionHandler:
         )
 
     def _extend(self, extension: Extension) -> str:
-        """What was extended, in words; raises Refused."""
+        """Extends the recovery or a fault, and returns that in words. Raises Refused."""
         if not 0 < extension.seconds <= MAX_EXTENSION - self._extended:
             raise Refused(f"A run can be extended by at most {seconds(MAX_EXTENSION)} in total.")
         if extension.what == RECOVERY:

@@ -8,7 +8,7 @@ from engine.records.causes import cause_of
 from engine.records.events import Log
 from engine.records.verdict import Finding
 from engine.run.injection.window import FaultWindow
-from engine.run.live_figures.live_checks import certain
+from engine.run.live_figures.live_checks import time_of_proof
 from engine.run.live_figures.live_metrics import LiveMetrics
 from engine.runtime.clock import NS, anchor, now_ns
 
@@ -95,7 +95,7 @@ class Reporter:
             self.emit("leader", change["time"], **view)
         if violation := metrics.checks.first_violation(final=final):
             checker, finding = violation
-            proven_at = certain(finding)
+            proven_at = time_of_proof(finding)
             self.emit("violation", proven_at, **self._violation_data(checker, finding))
 
     def _violation_data(self, checker: str, finding: Finding) -> dict[str, object]:

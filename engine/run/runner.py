@@ -14,7 +14,7 @@ from engine.formats.text import capitalize, count, join, seconds
 from engine.host import reserves
 from engine.judge.result import Result
 from engine.records.events import Emit
-from engine.run.conclusion import judged
+from engine.run.conclusion import analyze_and_finish
 from engine.run.injection.burst import timing
 from engine.run.injection.idle import Idle
 from engine.run.injection.readiness import Readiness
@@ -41,7 +41,7 @@ SETTLE_TIMEOUT = 15.0  # seconds within which the target must become steady
 REACH_TIMEOUT = 4.0  # seconds for a node to answer: a busy one may miss a check
 
 
-@in_run.running()
+@in_run.mark_running()
 def run(
     experiment: Experiment,
     target: Target,
@@ -129,7 +129,7 @@ class _Run(RunParts):
         self.report.phase("judging", "checking written data")
         self.stop_and_clean_up(finished=ending == "finished")
         self.unlock_services()
-        return judged(self.report.log, self.directory, self.report.at(), ending, reason)
+        return analyze_and_finish(self.report.log, self.directory, self.report.at(), ending, reason)
 
     def prepare(self) -> None:
         """Checks and sets up all that the run needs. Raises if it is halted, impossible, unreachable or not steady."""
@@ -143,13 +143,13 @@ class _Run(RunParts):
         self.observers.warm_up(self.state)
         preflight.prepare_nodes(self)
         preflight.handle_exited_nodes(self)
-        self.reset_earlier = own_resets.take(self.state, self.services)
+        self.reset_earlier = own_resets.take_remembered(self.state, self.services)
         self.whole_cluster.wait(self.target, self.end_if_stopped)
         preflight.wait_until_reachable(self, REACH_TIMEOUT, SETTLE_TIMEOUT)
         preflight.inspect_target(self)
 
         reset = preflight.set_up_faults(self)
-        request_reach.record(self)
+        request_reach.record_requests_without_calls(self)
         preflight.start_measuring(self, reset)
         self.wait_until_steady()
         self.injector.leader_options = self.observers.leader_options
@@ -160,8 +160,8 @@ class _Run(RunParts):
 
     @property
     def min_steady(self) -> float:
-        """The seconds for which the target must be steady: MIN_STEADY, or with `pace` enough for one check of each probe."""
-        return self.pace.with_a_check(MIN_STEADY)
+        """Returns the seconds for which the target must be steady. With `pace`, they include a check of each probe."""
+        return self.pace.extend_to_one_check(MIN_STEADY)
 
     def wait_until_steady(self) -> None:
         """Waits until the services are in steady state. Raises EngineError after SETTLE_TIMEOUT."""
@@ -171,7 +171,7 @@ class _Run(RunParts):
             self.tick()
             has_first_results = self.metrics.settled_until() > warm_up_end
             if has_first_results or now_ns() > warm_up_end + self.metrics.slack:  # or they are overdue
-                unsteady = self.metrics.unsteady(self.min_steady)
+                unsteady = self.metrics.steady_state_problems(self.min_steady)
                 if not unsteady:
                     return
                 if now_ns() > begin + SETTLE_TIMEOUT * 1e9:
@@ -199,9 +199,9 @@ class _Run(RunParts):
         end = began + int(self.experiment.baseline * 1e9)
         while now_ns() < end:
             self.tick()
-            self.pace.refuse_limited(began)
+            self.pace.refuse_if_rate_limited(began)
             time.sleep(min(EMIT_INTERVAL, max(0, end - now_ns()) / 1e9))
-        self.pace.refuse_limited(began, is_last=True)
+        self.pace.refuse_if_rate_limited(began, is_last=True)
 
         self.baseline = Baseline(self.experiment, (self.target, *self.watched), self.directory, began)
         if not self.experiment.faults:
@@ -226,7 +226,7 @@ class _Run(RunParts):
         end = now_ns() + (over + SETTLE_TIMEOUT) * 1e9
         while True:
             since = self.metrics.settled_until() - int(over * 1e9)
-            unsteady = self.metrics.unsteady(over)
+            unsteady = self.metrics.steady_state_problems(over)
             if not unsteady or not self.metrics.has_stalled(since) or now_ns() > end:
                 return unsteady
             self.tick()
@@ -244,7 +244,7 @@ class _Run(RunParts):
         if not self.experiment.faults:
             return
         names = {node.name for node in self.target.nodes}
-        self.healthy_before_faults = names - set(self.metrics.unwell(names, self.min_steady))
+        self.healthy_before_faults = names - set(self.metrics.unhealthy_nodes(names, self.min_steady))
         self.faults_began = now_ns()
         self.report.phase("fault", "injecting faults")
         # An experiment that fails the outgoing calls of a request one by one is driven by the conductor instead.
@@ -382,9 +382,9 @@ class _Run(RunParts):
     def ending_after(self, error: Exception) -> tuple[str, str]:
         """Returns the run's ending and its reason after an error. A halt, a full disk or overload may be the cause."""
         # After a halt, the rollback watchdog may roll a fault back before it was injected, which raises an error here.
-        if halt := files.halted(self.state):
+        if halt := files.current_halt(self.state):
             return "halted", capitalize(str(halt))
-        if full := reserves.state_full(self.state):
+        if full := reserves.why_state_disk_full(self.state):
             return "aborted", full
         if isinstance(error, TimedOut) and (evidence := self.host.overload):
             self.report.emit("note", level="warn", text=error.message, ended_by_overload=evidence)

@@ -20,7 +20,7 @@ def summary(
     width: float,
     seed: str,
 ) -> RunSummary:
-    """`services` are the target, then the watched ones."""
+    """Returns the data of a run's first event. `services` are the target and then the watched ones."""
     target, *watched = services
     workload = experiment.workload
     result: RunSummary = {
@@ -32,7 +32,7 @@ def summary(
         "plan": plan.to_dict(),
         "seed": seed,
         "nodes": [node.name for node in target.nodes],
-        "probes": [_probe(state, services) for state in _states(experiment)],
+        "probes": [_summarize_probe(state, services) for state in _states(experiment)],
         "workload": {"name": workload[0], "line": workload[1].line()} if workload else None,
         "evidence": True,
     }
@@ -51,7 +51,7 @@ def states_of_users(experiment: Experiment, services: Sequence[Target]) -> list[
     states = _states(experiment)
     described = {
         "target": target.name,
-        "probes": [_probe(state, services) for state in states],
+        "probes": [_summarize_probe(state, services) for state in states],
         "watched": [watched_summary(service, target) for service in watched],
     }
     names = user_probes(described).probes
@@ -59,10 +59,10 @@ def states_of_users(experiment: Experiment, services: Sequence[Target]) -> list[
 
 
 def _states(experiment: Experiment) -> tuple[Instrument, ...]:
-    return *experiment.steady_state, *journeys.states(experiment)
+    return *experiment.steady_state, *journeys.journey_states(experiment)
 
 
-def _probe(state: Instrument, services: Sequence[Target]) -> ProbeSummary:
+def _summarize_probe(state: Instrument, services: Sequence[Target]) -> ProbeSummary:
     probe: ProbeSummary = {
         "name": state.name,
         "kind": state.kind,
@@ -71,23 +71,23 @@ def _probe(state: Instrument, services: Sequence[Target]) -> ProbeSummary:
     }
     if state.service:
         probe["service"] = state.service
-    if line := request(state, services):
+    if line := request_line(state, services):
         probe["request"] = line
-    if entry := _entry(state, services):
+    if entry := _entry_node(state, services):
         probe["entry"] = entry.address
     return probe
 
 
-def request(state: Instrument, services: Sequence[Target]) -> str:
-    """What the probe or journey asks, as in `GET /health`. `services` begin with the target."""
+def request_line(state: Instrument, services: Sequence[Target]) -> str:
+    """Returns what the probe or journey asks, as in `GET /health`. `services` begin with the target."""
     if not isinstance(state, SteadyState):
         return state.journey.line
     service = next((s for s in services[1:] if s.name == state.service), services[0])
-    return state.probe.line((_entry(state, services) or service).connection)
+    return state.probe.line((_entry_node(state, services) or service).connection)
 
 
-def _entry(state: Instrument, services: Sequence[Target]) -> Node | None:
-    """The entry address that the probe or journey uses, if any."""
+def _entry_node(state: Instrument, services: Sequence[Target]) -> Node | None:
+    """Returns the entry address that the probe or journey uses, if any."""
     if isinstance(state, SteadyState) and not state.entry:
         return None
     return next((s.entry_node for s in services if s.name == (state.service or services[0].name)), None)

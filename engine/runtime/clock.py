@@ -37,7 +37,7 @@ def monotonic(wall: float) -> float:
 
 
 def anchor() -> Anchor:
-    """Both clocks read together: the quickest of a few tries, since a preemption in between falsifies one."""
+    """Reads both clocks together, and keeps the quickest of a few tries, since a preemption in between falsifies one."""
     tries = []
     for _ in range(5):
         before, wall, after = now_ns(), time.time_ns(), now_ns()

@@ -15,6 +15,6 @@ PRESSURE = (*NETWORK, GROUP_NAMES, GROUP_FILES)
 
 
 def remedy(needed: tuple[str, ...]) -> str:
-    """The instruction to add those of the flags that are missing; "" where none is, or outside of that container."""
+    """Returns the instruction to add the `needed` flags that are missing, or "" if none is, or outside of that container."""
     missing = [flag for flag in needed if flag in os.environ.get(MISSING, "").split(",")]
     return f"Start chaosboard's container with {' '.join(missing)}." if missing else ""

@@ -15,7 +15,9 @@ _logged_at: dict[str, float] = {}
 
 
 def exit_inconclusive() -> None:
-    """For a command, before its imports: these are the first to fail where memory is short."""
+    """Makes an uncaught exception end the command with the status CRASHED. Call it before the imports, which fail first
+    if memory is short.
+    """
 
     def report(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
         sys.__excepthook__(kind, error, trace)
@@ -37,8 +39,10 @@ def log_defect(what: str, error: BaseException) -> str:
 
 
 @contextmanager
-def wording(what: str) -> Iterator[None]:
-    """Around code that only describes a result. An error in it is logged, and does not cost the verdict."""
+def log_wording_errors(what: str) -> Iterator[None]:
+    """Logs an error in the block instead of raising it, so that code which only describes a result can't cost the
+    verdict.
+    """
     try:
         yield
     except Exception:
@@ -52,7 +56,9 @@ def wording(what: str) -> Iterator[None]:
 
 @contextmanager
 def usage_as_bad_input() -> Iterator[None]:
-    """Around the parsing of arguments. A pipeline that tolerates inconclusive runs must not tolerate a typo."""
+    """Makes a usage error in the block exit with BAD_INPUT: a pipeline that tolerates inconclusive runs must not tolerate
+    a typo.
+    """
     try:
         yield
     except SystemExit as end:

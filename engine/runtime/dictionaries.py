@@ -21,7 +21,9 @@ def returns_dictionaries(function: Callable[P, T]) -> Callable[P, T]:
 
 
 def also_dictionary(value: Any) -> Any:
-    """A copy whose keys are its fields. Attributes keep their types; under a key, a tuple is a list, as in JSON."""
+    """Returns a copy of a dataclass that is also a dict of its fields. Attributes keep their types, but under a key a
+    tuple is a list, as in JSON.
+    """
     if type(value) in (tuple, list):
         return type(value)(map(also_dictionary, value))
     if not dataclasses.is_dataclass(value) or isinstance(value, dict | type):
@@ -39,7 +41,9 @@ def _item(value: Any) -> Any:
 
 @functools.cache
 def _dictionary_class(plain: Any) -> Any:
-    """`json` writes only real dictionaries, so a Mapping is not enough."""
+    """Returns a subclass of both the dataclass and dict. `json` writes only real dictionaries, so a Mapping is not
+    enough.
+    """
 
     class Both(plain, dict[str, Any]):  # type: ignore[misc]  # the base is known only at run time
         __getitem__, __contains__, get = dict.__getitem__, dict.__contains__, dict.get

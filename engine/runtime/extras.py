@@ -42,7 +42,7 @@ class Missing(Refused):
 
 
 def missing() -> list[str]:
-    """Installs nothing."""
+    """Returns the names of the extras that are not installed."""
     return [name for name in sorted(EXTRAS) if not find_spec(EXTRAS[name].module)]
 
 
@@ -58,18 +58,18 @@ def why_not_installed(name: str) -> str:
 
 
 def to_install(names: Iterable[str]) -> dict[str, str]:
-    """Those of these plug-ins whose extra `require` would install, each with its label. Installs nothing."""
+    """Returns the label of each of these plug-ins whose extra `require` would install, by name. Installs nothing."""
     errors = {name: missing_extra(name) for name in names}
     return {name: _label(name) for name, error in errors.items() if error and error.is_installable}
 
 
 def missed_since(moment: float) -> dict[str, str]:
-    """As `to_install`, of the extras that this process has looked for in vain after that time of `time.monotonic`."""
+    """Returns the labels of the installable extras that this process has looked for in vain since `moment` (monotonic)."""
     return to_install(name for name, at in list(_missed.items()) if at >= moment)
 
 
 def need(name: str) -> None:
-    """For code that is about to import the extra of a plug-in. Raises Missing, except within `on_first_use`."""
+    """Raises Missing unless the plug-in's extra is installed. Within `on_first_use`, it installs it instead."""
     if _installs_on_first_use.is_set():
         require(name)
     elif error := missing_extra(name):
@@ -85,7 +85,7 @@ def preload(modules: Iterable[str]) -> None:
 
 @contextmanager
 def on_first_use() -> Iterator[None]:
-    """For a command: `need` installs, in all threads."""
+    """Makes `need` install missing extras during the block, in all threads. Commands use it."""
     _installs_on_first_use.set()
     try:
         yield
@@ -102,7 +102,7 @@ def require(name: str) -> None:
 
 
 def install(names: Iterable[str]) -> list[str]:
-    """As `require` for each plug-in, but leaves the errors to `need`. Returns the labels of what it has installed."""
+    """Installs the missing extras of these plug-ins where it can, and returns their labels. Errors are left to `need`."""
     installed = []
     for name in dict.fromkeys(names):
         with suppress(Missing):
@@ -113,7 +113,7 @@ def install(names: Iterable[str]) -> list[str]:
 
 
 def _extra(name: str) -> Extra | None:
-    return _WITHOUT_KIND.get(name) or kinds.of(name).extra  # imports no other kind
+    return _WITHOUT_KIND.get(name) or kinds.facts_of(name).extra  # imports no other kind
 
 
 def _label(name: str) -> str:

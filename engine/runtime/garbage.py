@@ -10,20 +10,22 @@ T = TypeVar("T")
 
 
 def collect_seldom() -> None:
-    """For a process of chaosboard, before its imports: Python would search the modules again and again, and at the exit."""
+    """Makes the garbage collector run rarely, and not at exit. Call it before the imports, or it searches the modules
+    again and again.
+    """
     gc.set_threshold(30_000)
     atexit.register(gc.freeze)
 
 
 def keep_pauses_short() -> None:
-    """For a process that measures, after its start: what exists by now is not searched again."""
+    """Keeps the garbage collector from searching what exists by now, so that a measuring process pauses only briefly."""
     gc.collect()
     gc.freeze()
     gc.set_threshold(50_000, 50, 100)
 
 
 @contextmanager
-def paused() -> Iterator[None]:
+def pause_collector() -> Iterator[None]:
     was = gc.isenabled()
     gc.disable()
     try:
@@ -35,14 +37,14 @@ def paused() -> Iterator[None]:
 
 @contextmanager
 def never_searched() -> Iterator[None]:
-    """For a short command, which ends before its garbage matters."""
-    with paused():
+    """Keeps the garbage collector from ever searching what the block creates, as suits a short command."""
+    with pause_collector():
         yield
         gc.freeze()
 
 
 def on_large_stack(act: Callable[[], T]) -> T:
-    """What `act` returns; for deep calls such as those of a page, which take a seventh less time.
+    """Calls `act` on a large block of stack, so that deep calls, such as those of a page, take a seventh less time.
 
     CPython keeps frames in blocks of 16 KiB, and maps and unmaps one for each call across the end of a block
     (python/cpython#142183). This frame claims 512 KiB, which it never touches, and gets a block of twice that.

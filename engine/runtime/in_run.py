@@ -8,7 +8,7 @@ _preparations: list[object] = []
 
 
 @contextmanager
-def running() -> Iterator[None]:
+def mark_running() -> Iterator[None]:
     _runs.append(run := object())
     try:
         yield
@@ -21,8 +21,10 @@ def is_running() -> bool:
 
 
 @contextmanager
-def preparing() -> Iterator[None]:
-    """The next run of an assessment is being checked. Giving up on a slow manager would end the assessment."""
+def mark_preparing() -> Iterator[None]:
+    """Makes drivers wait for a slow manager while the next run of an assessment is checked. Giving up would end the
+    assessment.
+    """
     _preparations.append(preparation := object())
     try:
         yield

@@ -41,15 +41,15 @@ def _program(module: str) -> list[str]:
 
 def default_state() -> Path:
     """The board's state directory without CHAOSBOARD_STATE."""
-    return _of_user("XDG_DATA_HOME", ".local/share") if INSTALLED else ROOT / "var"
+    return _xdg_folder("XDG_DATA_HOME", ".local/share") if INSTALLED else ROOT / "var"
 
 
 def settings_file() -> Path:
     """The `.env` of chaosboard. That of the current directory belongs to another project."""
-    return (_of_user("XDG_CONFIG_HOME", ".config") if INSTALLED else ROOT) / ".env"
+    return (_xdg_folder("XDG_CONFIG_HOME", ".config") if INSTALLED else ROOT) / ".env"
 
 
-def _of_user(variable: str, in_home: str) -> Path:
+def _xdg_folder(variable: str, in_home: str) -> Path:
     base = Path(os.environ.get(variable, ""))
     return (
         base if base.is_absolute() else Path.home() / in_home

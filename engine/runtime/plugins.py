@@ -116,7 +116,7 @@ class Family(Generic[T]):
         self._skipped: dict[EntryPoint, Skipped] = {}
 
     def get(self, name: str) -> T | None:
-        """None where no package has a working plug-in of this name."""
+        """Returns the plug-in with this name, imported at its first use, or None if no package has a working one."""
         if name and name not in self._loaded:
             rivals = [entry for entry in self._entries() if entry.name == name]
             for entry in rivals:
@@ -134,7 +134,7 @@ class Family(Generic[T]):
         return None if self.get(name) is None else self._loaded[name][0]
 
     def skipped(self, name: str = "") -> list[Skipped]:
-        """The broken plug-ins; all, or those called `name`."""
+        """Returns the broken plug-ins: all of them, or those called `name`."""
         if name:
             self.get(name)
         else:

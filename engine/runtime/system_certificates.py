@@ -11,7 +11,7 @@ BUNDLES = (
 
 
 def root_certificates(given: str) -> str:
-    """`sslrootcert` for a file of authorities, or for those of the system: "" or "system".
+    """Returns the value of libpq's `sslrootcert`: the `given` file, or the system's authorities for "" and "system".
 
     psycopg's wheel has its own OpenSSL. With "system" that reads SSL_CERT_FILE and SSL_CERT_DIR, but
     otherwise looks in the directory of the machine that built it.

@@ -91,6 +91,7 @@ def show_command(words: Sequence[str]) -> str:
 
 
 def replace_secrets(words: Sequence[str], hide: Callable[[str], str]) -> list[str]:
+    """Returns the words of a command with each secret replaced by what `hide` returns for it."""
     blanked = [urls.SEALED_PART.sub(lambda found: "\0" * len(found[0]), word) for word in words]
     result = []
     for word, blank, spans in zip(words, blanked, _spans_by_word(blanked), strict=True):
@@ -105,7 +106,7 @@ def replace_secrets(words: Sequence[str], hide: Callable[[str], str]) -> list[st
 
 
 def _spans_by_word(words: Sequence[str]) -> Iterator[list[Span]]:
-    """Any word may name a program, since sudo, ssh or docker may come first."""
+    """Yields the spans of secrets in each word. Any word may name a program, since sudo, ssh or docker may come first."""
     flags = _Flags()
     for before, word in zip(["", *words], words, strict=False):
         start = _start_of_secret(before, word, flags)
@@ -139,7 +140,9 @@ def _start_of_secret(before: str, word: str, flags: _Flags) -> int | None:
 
 
 def _is_secret_flag(name: str, value: str) -> bool:
-    """`--password` and `DB_PASSWORD` have a secret, but `--no-password` and `--secret-id` don't."""
+    """Returns whether a flag or variable holds a secret, as `--password` and `DB_PASSWORD` do, but not `--no-password` or
+    `--secret-id`.
+    """
     if _SWITCH.match(name) or "=" in name:
         return False
     if not name.startswith("-"):
@@ -158,14 +161,14 @@ def _spans_within(word: str) -> Iterator[Span]:
         yield from ((start + offset, end + offset) for start, end in shapes.spans(word[offset:]))
     parts = list(_SHELL_WORD.finditer(word)) if " " in word else []
     if len(parts) > 1:
-        inner = [_unquoted(part) for part in parts]
+        inner = [_strip_quotes(part) for part in parts]
         for (offset, _), spans in zip(inner, _spans_by_word([text for _, text in inner]), strict=True):
             yield from ((start + offset, end + offset) for start, end in spans)
     elif re.search("https?://", word):
         yield from urls.spans(word)
 
 
-def _unquoted(part: re.Match[str]) -> tuple[int, str]:
+def _strip_quotes(part: re.Match[str]) -> tuple[int, str]:
     """Returns where the text of a script's word begins, and that text without the quotes around it."""
     is_quoted = part[0][0] in "'\"" and part[0][-1] == part[0][0]
     return (part.start() + 1, part[0][1:-1]) if is_quoted else (part.start(), part[0])

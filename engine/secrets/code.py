@@ -62,24 +62,26 @@ class _Argument(NamedTuple):
 
 
 def masked_literals(code: str) -> str:
-    """Keeps the number of lines. A `Masker` finds the other secrets."""
+    """Returns the source code with its secret string literals masked, in as many lines. A `Masker` finds the other
+    secrets.
+    """
     parts, done = [], 0
-    for start, end in sorted(_spans(code)):
+    for start, end in sorted(_secret_spans(code)):
         if done <= start < end:
             parts += [code[done:start], re.sub(r"\S.*", MASK, code[start:end])]
             done = end
     return "".join(parts) + code[done:]
 
 
-def _spans(code: str) -> Iterator[Span]:
+def _secret_spans(code: str) -> Iterator[Span]:
     for found in _NAME.finditer(code):
         name, end = found[0][-MAX_NAME:], found.end()
-        yield from _of_name(code, name, _values(code, end))
-        yield from _of_login(code, name, end)
+        yield from _secret_values_of(code, name, _value_spans(code, end))
+        yield from _login_spans(code, name, end)
         if code.startswith("(", end):
-            yield from _of_call(code, name, end + 1)
+            yield from _secret_defaults(code, name, end + 1)
     for found in _PLACEHOLDER.finditer(code):
-        yield from _of_name(code, found[1], iter([found.span(2)]))
+        yield from _secret_values_of(code, found[1], iter([found.span(2)]))
     for found in _WORD.finditer(code):
         before = code[max(0, found.start() - MAX_NAME) : found.start()].rpartition("\n")[2]
         is_class = sum(map(len, re.findall("[A-Z][a-z]{2,}", found[0]))) > len(found[0]) / 2
@@ -87,57 +89,65 @@ def _spans(code: str) -> Iterator[Span]:
             yield found.span()
 
 
-def _of_name(code: str, name: str, values: Iterator[Span]) -> Iterator[Span]:
+def _secret_values_of(code: str, name: str, values: Iterator[Span]) -> Iterator[Span]:
     if is_secret_in_code(name):
         yield from (span for span in values if is_secret_in_code(name, code[slice(*span)]))
 
 
-def _values(code: str, end: int) -> Iterator[Span]:
-    """What the name before `end` is given, compared with, or replaced by if it is empty."""
+def _value_spans(code: str, end: int) -> Iterator[Span]:
+    """Yields the literals that the name before `end` is given, compared with, or replaced by if it is empty."""
     if given := _GIVEN.match(code, end) or _DEFAULT.match(code, end):
-        yield from _expression(code, given.end())
+        yield from _expression_spans(code, given.end())
     elif code.startswith("(", end):  # a setter
-        yield from _literal(code, end + 1)
+        yield from _literal_spans(code, end + 1)
 
 
-def _expression(code: str, start: int) -> Iterator[Span]:
-    """The literals that may be its value: not the name of a variable that it reads, nor an address that it calls."""
-    yield from _literal(code, start)
+def _expression_spans(code: str, start: int) -> Iterator[Span]:
+    """Yields the literals that may be an expression's value: not the name of a variable that it reads, nor an address
+    that it calls.
+    """
+    yield from _literal_spans(code, start)
     if (call := _CALL.match(code, start)) and _READS_SETTING.search(call[1]):
-        yield from _defaults(code, _arguments(code, call.end()))
-    for token in _outermost(code, start):
+        yield from _default_spans(code, _split_arguments(code, call.end()))
+    for token in _top_level_tokens(code, start):
         if token[0] in ",;\n":
             return
         if _ALTERNATIVE.search(code, max(start, token.start() - 20), token.start()):
-            yield from _literal(code, token.start())
+            yield from _literal_spans(code, token.start())
 
 
-def _of_call(code: str, callee: str, start: int) -> Iterator[Span]:
-    """Its first argument names a secret, as in `getenv("PASSWORD", "…")`."""
+def _secret_defaults(code: str, callee: str, start: int) -> Iterator[Span]:
+    """Yields the default values of a call whose first argument names a secret, as in `getenv("PASSWORD", "…")`."""
     if named := _NAMING_ARGUMENT.match(code, start):
-        yield from _of_name(code, named["name"], _defaults(code, _arguments(code, named.start("quote"))))
+        yield from _secret_values_of(
+            code, named["name"], _default_spans(code, _split_arguments(code, named.start("quote")))
+        )
     elif callee == "cmp.Or" and (named := _GO_VARIABLE.match(code, start)):
-        yield from _of_name(code, named[1], _defaults(code, _arguments(code, start)))
+        yield from _secret_values_of(code, named[1], _default_spans(code, _split_arguments(code, start)))
 
 
-def _defaults(code: str, arguments: Iterator[_Argument]) -> Iterator[Span]:
+def _default_spans(code: str, arguments: Iterator[_Argument]) -> Iterator[Span]:
+    """Yields the literals of a call's default value: its second argument, or one such as `default=`."""
     for place, argument in enumerate(arguments):
         is_second = place == 1 and not argument.keyword and not code.startswith("-", argument.start + 1)
         if is_second or argument.keyword in _DEFAULT_KEYWORDS:
-            yield from _expression(code, argument.start) if place else _literal(code, argument.start)
+            yield from (
+                _expression_spans(code, argument.start) if place else _literal_spans(code, argument.start)
+            )
 
 
-def _of_login(code: str, name: str, end: int) -> Iterator[Span]:
+def _login_spans(code: str, name: str, end: int) -> Iterator[Span]:
+    """Yields the passwords and keys that are passed as literals to a call such as `login(…)`."""
     if (_LOGIN.search(name) or _TAKES_KEY.search(name)) and (opening := _OPENING.match(code, end)):
         ends = ";\n" if opening[0] == " " else ";"
-        given = [argument for argument in _arguments(code, opening.end(), ends) if not argument.keyword]
+        given = [argument for argument in _split_arguments(code, opening.end(), ends) if not argument.keyword]
         is_first = _TAKES_KEY.search(name) and not (name.endswith("auth") and given[1:])
         for argument in given[:1] if is_first else given[1:]:
-            yield from _literal(code, argument.start)
+            yield from _literal_spans(code, argument.start)
 
 
-def _literal(code: str, start: int) -> Iterator[Span]:
-    """The text of a literal, and of those that are joined to it."""
+def _literal_spans(code: str, start: int) -> Iterator[Span]:
+    """Yields the span of the string literal at `start`, and of those that are joined to it."""
     limit = start + MAX_EXPRESSION
     if wrapper := _WRAPPER.match(code, start):
         start = wrapper.end()
@@ -146,9 +156,9 @@ def _literal(code: str, start: int) -> Iterator[Span]:
         start = joined.end() if (joined := _JOINED.match(code, found.end())) else limit
 
 
-def _arguments(code: str, start: int, ends: str = ";") -> Iterator[_Argument]:
+def _split_arguments(code: str, start: int, ends: str = ";") -> Iterator[_Argument]:
     starts = [start]
-    for token in _outermost(code, start):
+    for token in _top_level_tokens(code, start):
         if token[0] in ends:
             break
         if token[0] == ",":
@@ -157,8 +167,8 @@ def _arguments(code: str, start: int, ends: str = ";") -> Iterator[_Argument]:
         yield _Argument(found[1] or "", found.end())
 
 
-def _outermost(code: str, start: int) -> Iterator[re.Match[str]]:
-    """The literals and separators outside brackets, up to a bracket that was opened before `start`."""
+def _top_level_tokens(code: str, start: int) -> Iterator[re.Match[str]]:
+    """Yields the literals and separators outside brackets, until a bracket from before `start` closes."""
     depth = 0
     for token in _TOKEN.finditer(code, start, start + MAX_EXPRESSION):
         if token[0] in "([{":

@@ -18,7 +18,7 @@ _PARAMETER = re.compile(r"<(?:string|value)>([^<\s][^<]*)<")
 
 
 def implied_fields(fields: Mapping[Any, Any]) -> set[str]:
-    """The keys whose values are secret by what stands beside them."""
+    """Returns the keys that a neighbor shows to be secret, such as `value` beside `"name": "password"`."""
     found = set()
     if any(is_password(str(fields.get(key, ""))) for key in ("name", "key", "type", "field", "id")):
         found.add("value")
@@ -31,7 +31,9 @@ def implied_fields(fields: Mapping[Any, Any]) -> set[str]:
 
 
 def field_spans(text: str, filled: Sequence[tuple[int, int]]) -> Iterator[tuple[int, int]]:
-    """Where the text has secrets, in order and apart from one another. None touches a span that is `filled`."""
+    """Yields the spans of secrets in a request's body, in order and without overlaps. None touches a span that is
+    `filled`.
+    """
     blank = text
     for start, end in filled:
         blank = blank[:start] + "x" * (end - start) + blank[end:]

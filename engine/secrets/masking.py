@@ -38,18 +38,19 @@ class Masker:
     """Replaces the `secrets`, however they are escaped, and all that has the shape of a secret. Takes linear time."""
 
     def __init__(self, secrets: Iterable[str] = ()) -> None:
-        self._words, self._values = _prepared(frozenset(secrets) | _of_process)
+        self._words, self._values = _search_forms(frozenset(secrets) | _of_process)
 
     def __call__(self, text: str) -> str:
-        return _without(text, [*self._known(text), *shapes.spans(text)])
+        return _mask_spans(text, [*self._known_spans(text), *shapes.spans(text)])
 
-    def _known(self, text: str) -> Iterator[tuple[int, int]]:
+    def _known_spans(self, text: str) -> Iterator[tuple[int, int]]:
+        """Yields the spans at which the text has one of the known secrets."""
         for secret, part in self._values:
             if part in text:
-                yield from (found.span() for found in _however_escaped(secret).finditer(text))
+                yield from (found.span() for found in _escaped_pattern(secret).finditer(text))
         for word in self._words:
             if word in text:
-                yield from _outside_code(word, text)
+                yield from _spans_outside_code(word, text)
 
 
 def mask_in_this_process(secrets: Iterable[str]) -> None:
@@ -58,7 +59,7 @@ def mask_in_this_process(secrets: Iterable[str]) -> None:
 
 
 def secrets_in(environment: Mapping[str, str]) -> list[str]:
-    """The values of variables such as `DB_PASSWORD`, and the secrets within others, such as `DATABASE_URL`."""
+    """Returns the values of variables such as `DB_PASSWORD`, and the secrets within others, such as `DATABASE_URL`."""
     found = []
     for name, value in environment.items():
         within = [value[start:end] for start, end in shapes.spans(value)]
@@ -74,35 +75,35 @@ def secrets_in(environment: Mapping[str, str]) -> list[str]:
 
 
 def plain_part(secret: str) -> str:
-    """The longest part that no escaping changes: a text without it does not contain the secret."""
+    """Returns the secret's longest part that no escaping changes. A text without it can't contain the secret."""
     return str(max(_NEVER_ESCAPED.findall(secret), key=len, default=""))
 
 
 def masked_url(url: str, secrets: Iterable[str] = ()) -> str:
     """The path or URL with `…` in place of its login, its secrets, and each query value that may be one."""
 
-    def shown(pair: str) -> str:
+    def mask_query_pair(pair: str) -> str:
         name, equals, value = pair.partition("=")
         if not equals:
             return MASK if len(name) > MAX_SHOWN_VALUE else name
         return f"{name}={MASK}" if names.may_be_secret(name) or len(value) > MAX_SHOWN_VALUE else pair
 
     url = _URL_LOGIN.sub(MASK, urls.SEALED_PART.sub(MASK, url))
-    patterns = (_however_escaped(secret) for secret in secrets if len(secret) >= MIN_SECRET)
+    patterns = (_escaped_pattern(secret) for secret in secrets if len(secret) >= MIN_SECRET)
     known = (found.span() for pattern in patterns for found in pattern.finditer(url))
-    start, mark, query = _without(url, [*known, *urls.spans(url)]).partition("?")
-    return start + mark + "&".join(map(shown, query.split("&")))
+    start, mark, query = _mask_spans(url, [*known, *urls.spans(url)]).partition("?")
+    return start + mark + "&".join(map(mask_query_pair, query.split("&")))
 
 
 def masked_everywhere(text: str, secrets: Iterable[str]) -> str:
-    """For text without frames: also masks secrets in another case, and within the names of hosts and files."""
-    patterns = (_however_escaped(secret, re.IGNORECASE) for secret in secrets)
+    """Masks the secrets in any case, also within names of hosts and files. Use it only for text without stack frames."""
+    patterns = (_escaped_pattern(secret, re.IGNORECASE) for secret in secrets)
     known = (found.span() for pattern in patterns for found in pattern.finditer(text))
-    return _without(text, [*known, *shapes.spans(text)])
+    return _mask_spans(text, [*known, *shapes.spans(text)])
 
 
-def _without(text: str, spans: list[tuple[int, int]]) -> str:
-    """Spans that overlap or touch get one mask."""
+def _mask_spans(text: str, spans: list[tuple[int, int]]) -> str:
+    """Replaces each span by the mask. Spans that overlap or touch get one mask."""
     parts: list[str] = []
     done = 0
     for start, end in sorted(spans):
@@ -113,16 +114,16 @@ def _without(text: str, spans: list[tuple[int, int]]) -> str:
 
 
 @lru_cache(maxsize=256)
-def _prepared(secrets: frozenset[str]) -> tuple[set[str], list[tuple[str, str]]]:
-    """The forms that are words, and the others, each with its plain part."""
-    forms = {form for secret in secrets for form in _forms(secret.strip())}
+def _search_forms(secrets: frozenset[str]) -> tuple[set[str], list[tuple[str, str]]]:
+    """Returns the forms of the secrets to search for: the plain words, and the others with their `plain_part`."""
+    forms = {form for secret in secrets for form in _forms_of_secret(secret.strip())}
     forms = {form for form in forms if len(form) >= MIN_SECRET and not _DEFAULT_PASSWORD.fullmatch(form)}
     words = set(filter(_WORD.fullmatch, forms))
     return words, [(form, plain_part(form)) for form in forms - words]
 
 
-def _forms(secret: str) -> Iterator[str]:
-    """The secret, its lines, and its base64 at each of the three offsets that a user name before it can cause."""
+def _forms_of_secret(secret: str) -> Iterator[str]:
+    """Yields the secret, its lines, and its base64 at each of the three offsets that a user name before it can cause."""
     yield secret
     data = secret.encode(errors="replace")
     parts = [*map(str.strip, secret.splitlines()), base64.b64encode(data).decode()]
@@ -132,7 +133,8 @@ def _forms(secret: str) -> Iterator[str]:
     yield from (part for part in parts if len(part) >= MIN_PART)
 
 
-def _outside_code(word: str, text: str) -> Iterator[tuple[int, int]]:
+def _spans_outside_code(word: str, text: str) -> Iterator[tuple[int, int]]:
+    """Yields where the word stands by itself, except in a file name, a package or a line number."""
     alone = re.compile(rf"(?:(?<![^\W_])|(?<=%\w\w)|(?<=\\[nt])){re.escape(word)}(?![^\W_])")
     for term in _TERM.finditer(text):
         if word in term[0] and not _CODE.search(term[0]):
@@ -140,13 +142,15 @@ def _outside_code(word: str, text: str) -> Iterator[tuple[int, int]]:
 
 
 @lru_cache(maxsize=1024)
-def _however_escaped(secret: str, flags: int = 0) -> re.Pattern[str]:
-    """Libraries differ in which characters they escape, so each character may be escaped or not."""
-    return re.compile("".join(map(_spellings, re.findall(r"(?s)\\+|.", secret))), flags)
+def _escaped_pattern(secret: str, flags: int = 0) -> re.Pattern[str]:
+    """Returns a pattern for the secret in which each character may be escaped or not, since libraries differ in that."""
+    return re.compile("".join(map(_character_pattern, re.findall(r"(?s)\\+|.", secret))), flags)
 
 
-def _spellings(character: str) -> str:
-    """As in URLs, JSON, HTML and string literals, also twice over. Backslashes in a row count as one character."""
+def _character_pattern(character: str) -> str:
+    """Returns a pattern for the character, plain or escaped once or twice as in URLs, JSON, HTML and string literals.
+    Backslashes in a row count as one character.
+    """
     if _NEVER_ESCAPED.match(character):
         return re.escape(character)
     if character[0] == "\\":

@@ -67,14 +67,16 @@ def is_password(name: str) -> bool:
 
 @lru_cache(maxsize=4096)
 def is_secret(name: str) -> bool:
-    """For a name in free text: `dbPassword` holds a secret, but not `token_type` or `session.get`."""
+    """Returns whether a name in free text holds a secret: `dbPassword` does, but not `token_type` or `session.get`."""
     words = snake_case(name)
     has_secret = ENDS_SECRET.search(words) or _HAS_SECRET.search(snake_case(name.rpartition(".")[2]))
     return bool(has_secret or _KEY_VARIABLE.fullmatch(name)) and not _ABOUT_SECRET.search(words)
 
 
 def is_secret_in_code(name: str, value: str = "") -> bool:
-    """For a variable that is given this literal: `stripe_key` holds a secret, but not `cache_key` or `cart_key = "cart"`."""
+    """Returns whether a variable with this literal holds a secret: `stripe_key` does, but not `cache_key` or `cart_key =
+    "cart"`.
+    """
     if is_secret(name):
         return True
     words = snake_case(name).strip("_")
@@ -87,22 +89,22 @@ def is_secret_in_code(name: str, value: str = "") -> bool:
 
 @lru_cache(maxsize=4096)
 def is_secret_field(name: str) -> bool:
-    """For a field of JSON or a form, whose words may run together, as in `tokenvalue`."""
-    return is_secret(name) or is_password(name) or _has(FIELD_WORDS, name)
+    """Returns whether a JSON or form field holds a secret. Its words may run together, as in `tokenvalue`."""
+    return is_secret(name) or is_password(name) or _has_secret_word(FIELD_WORDS, name)
 
 
 def is_secret_parameter(name: str, value: str) -> bool:
-    """For a parameter of a URL."""
+    """Returns whether a URL's parameter holds a secret, by its name or its value."""
     return is_secret_field(name) or name.lower() == "key" or is_key(name, value)
 
 
 def is_secret_header(name: str, value: str = "") -> bool:
-    """For a header, or a variable of a command."""
-    return is_secret_parameter(name, value.rpartition(" ")[2]) or _has(HEADER_WORDS, name)
+    """Returns whether a header, or a variable of a command, holds a secret."""
+    return is_secret_parameter(name, value.rpartition(" ")[2]) or _has_secret_word(HEADER_WORDS, name)
 
 
 def may_be_secret(name: str) -> bool:
-    """For a request in a report, where masking too much does no harm."""
+    """Returns whether a name might hold a secret. It is for reports, where masking too much does no harm."""
     return is_secret_field(name) or bool(_SUSPECT.search(_ORDINARY.sub("_", snake_case(name))))
 
 
@@ -115,6 +117,6 @@ def is_key(name: str, value: str) -> bool:
     return (is_jumbled and len(words) > 4) or bool(_LONG_KEY.fullmatch(value))
 
 
-def _has(vocabulary: re.Pattern[str], name: str) -> bool:
+def _has_secret_word(vocabulary: re.Pattern[str], name: str) -> bool:
     words = snake_case(name)
     return bool(vocabulary.search(_ORDINARY.sub("_", words))) and not _ABOUT_SECRET.search(words)

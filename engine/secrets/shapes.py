@@ -114,40 +114,43 @@ _SENTENCE = re.compile(r"(?:[A-Za-z][a-z]{,11}|\d{3}):? (?![\w.-]{1,64}+=)")
 
 
 def webhook_spans(text: str) -> Iterator[tuple[int, int]]:
+    """Yields the spans of the secret parts in webhook URLs, such as Slack's."""
     if _WEBHOOK_HINT.search(text):
-        yield from (found.span(1) for found in _compiled(_WEBHOOK).finditer(text))
+        yield from (found.span(1) for found in _compile_once(_WEBHOOK).finditer(text))
 
 
 def form_spans(text: str) -> Iterator[tuple[int, int]]:
     """Finds the tokens and passwords that have a form of their own."""
     lower = text.lower()
     for pattern in {pattern for hint, pattern in _PATTERNS if hint in lower}:
-        yield from (found.span(1) for found in _compiled(pattern).finditer(text))
+        yield from (found.span(1) for found in _compile_once(pattern).finditer(text))
     yield from webhook_spans(text)
 
 
 def spans(text: str) -> Iterator[tuple[int, int]]:
-    """Where each secret starts and ends. Spans may overlap."""
+    """Yields where each secret in the text starts and ends. Spans may overlap."""
     yield from form_spans(text)
     yield from (found.span() for found in _KEY_LINE.finditer(text))
-    yield from (found.span() for found in _CARD.finditer(text) if _is_card(re.sub(r"\D", "", found[0])))
+    yield from (
+        found.span() for found in _CARD.finditer(text) if _is_card_number(re.sub(r"\D", "", found[0]))
+    )
     if HINT.search(text.lower()):
         position = 0
         while named := _NAMED.search(text, position):
             position = named.end("name" if named["name"] else "flag")
-            if (span := _value(text, named)) and span[0] < span[1]:
+            if (span := _secret_value_span(text, named)) and span[0] < span[1]:
                 yield span
                 position = span[1]
 
 
 @cache
-def _compiled(pattern: str) -> re.Pattern[str]:
-    """On first use, because most processes that import this module never need the pattern."""
+def _compile_once(pattern: str) -> re.Pattern[str]:
+    """Compiles the pattern on first use, since most processes that import this module never need it."""
     return re.compile(pattern)
 
 
-def _value(text: str, named: re.Match[str]) -> tuple[int, int] | None:
-    """The span of the value after a name, if that is a secret."""
+def _secret_value_span(text: str, named: re.Match[str]) -> tuple[int, int] | None:
+    """Returns the span of the value after a name, if that is a secret."""
     name, start = (named["name"] or named["flag"])[-MAX_NAME:], named.end()
     before = text[max(0, named.start() - 10) : named.start()]
     if not (is_secret(name) or (name == "key" and before.endswith(("?", "&")))):
@@ -158,7 +161,7 @@ def _value(text: str, named: re.Match[str]) -> tuple[int, int] | None:
     if named["pair"] and not (name.startswith("--") or re.search(rf"[(\[] ?b?{_QUOTE}$", before)):
         return None
     if opening := _OPENING.match(text, start):
-        return _matched(_up_to(opening[1]), text, _after_scheme(text, opening.end()))
+        return _match_span(_string_pattern(opening[1]), text, _after_scheme(text, opening.end()))
     if (found := _LIST.match(text, start)) and found[0] in _MASKED_ALREADY:
         return None
     if found:
@@ -167,19 +170,21 @@ def _value(text: str, named: re.Match[str]) -> tuple[int, int] | None:
         return found.span(1)
     if _NO_VALUE.match(text, start) or (":" in named[0] and before.endswith(_BEFORE_HOST_OR_METHOD)):
         return None
-    return _unquoted(text, start, name, "" if named["closed"] else named["sign"] or "", before)
+    return _unquoted_value_span(text, start, name, "" if named["closed"] else named["sign"] or "", before)
 
 
-def _unquoted(text: str, start: int, name: str, sign: str, before: str) -> tuple[int, int] | None:
-    """Without quotes, it may also be code (`token = fetch()`), an address or an error (`get token: no route`)."""
+def _unquoted_value_span(text: str, start: int, name: str, sign: str, before: str) -> tuple[int, int] | None:
+    """Returns the span of an unquoted value after a secret's name, or None if it is code (`token = fetch()`), an address
+    or an error (`get token: no route`).
+    """
     words, after_scheme = snake_case(name), _after_scheme(text, start)
     if after_scheme == start and ":" in sign and _ERROR.match(text, start):
         return None
     is_one_word = text[start:after_scheme].lower() in ("basic ", "bearer ")
     if words.endswith(("cookie", "authorization")) and not is_one_word:
-        return _matched(_HEADER, text, after_scheme)
+        return _match_span(_HEADER, text, after_scheme)
     if ":" in sign and _IS_PASSWORD.search(words):
-        if not before.rpartition("\n")[2].strip() and (phrase := _matched(_REST_OF_LINE, text, start)):
+        if not before.rpartition("\n")[2].strip() and (phrase := _match_span(_REST_OF_LINE, text, start)):
             return phrase
     elif ":" in sign:
         is_address = sign == ":" and _PORT_OR_LINE.match(text, start)
@@ -192,27 +197,30 @@ def _unquoted(text: str, start: int, name: str, sign: str, before: str) -> tuple
         or (sign == " = " and _EXPRESSION.match(text, start))
     ):
         return None
-    return _matched(_BARE, text, after_scheme)
+    return _match_span(_BARE, text, after_scheme)
 
 
 def _after_scheme(text: str, start: int) -> int:
+    """Returns the position after a scheme such as `Bearer `, or `start` if there is none."""
     return scheme.end() if (scheme := _SCHEME.match(text, start)) else start
 
 
-def _matched(pattern: re.Pattern[str], text: str, start: int) -> tuple[int, int] | None:
+def _match_span(pattern: re.Pattern[str], text: str, start: int) -> tuple[int, int] | None:
     return found.span() if (found := pattern.match(text, start)) else None
 
 
 @lru_cache
-def _up_to(quote: str) -> re.Pattern[str]:
-    """A string up to its closing quote or the end of the line. Each level of JSON doubles its backslashes."""
+def _string_pattern(quote: str) -> re.Pattern[str]:
+    """Returns a pattern for a string up to its closing quote or the end of the line. Each level of JSON doubles its
+    backslashes.
+    """
     backslash = re.escape("\\" * (quote.count("\\") + 1))
     closing = re.escape(quote)
     return re.compile(rf"(?:{backslash}(?:{backslash}|{closing})|''(?=\w)|(?!{closing}).)+")
 
 
-def _is_card(digits: str) -> bool:
-    """By the issuer's prefix and the Luhn checksum."""
+def _is_card_number(digits: str) -> bool:
+    """Returns whether the digits have a card issuer's prefix and a valid Luhn checksum."""
     has_issuer = CARD_ISSUER.match(digits) if len(digits) == 16 else digits.startswith(("34", "37"))
     total = sum(sum(divmod(int(digit) * (1 + i % 2), 10)) for i, digit in enumerate(reversed(digits)))
     return bool(has_issuer) and total % 10 == 0

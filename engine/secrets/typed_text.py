@@ -16,20 +16,21 @@ _NO_SECRET = re.compile(r"[{$]|(env|file|sealed):")  # a placeholder or a refere
 def seal_typed_text(text: str) -> str:
     parts, done = [], 0
     for start, end in field_spans(text, ()):
-        parts += [text[done:start], _seal(text[start:end])]
+        parts += [text[done:start], _seal_unless_reference(text[start:end])]
         done = end
-    return replace_secrets(["".join(parts) + text[done:]], _seal)[0]
+    return replace_secrets(["".join(parts) + text[done:]], _seal_unless_reference)[0]
 
 
 def reveal_typed_text(text: str) -> str:
-    return SEALED_PART.sub(_reveal, text)
+    return SEALED_PART.sub(_reveal_if_typed, text)
 
 
-def _seal(secret: str) -> str:
+def _seal_unless_reference(secret: str) -> str:
     return secret if _NO_SECRET.match(secret) else f"{{{credentials.seal(_TYPED + secret)}}}"
 
 
-def _reveal(part: re.Match[str]) -> str:
+def _reveal_if_typed(part: re.Match[str]) -> str:
+    """Decrypts a sealed part only if `seal_typed_text` made it, so that no form reveals a stored secret."""
     with suppress(Refused):
         if (plain := credentials.reveal(part[1])).startswith(_TYPED):
             return plain.removeprefix(_TYPED)

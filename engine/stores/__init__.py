@@ -29,14 +29,14 @@ def _list_modules() -> tuple[str, ...]:
     return tuple(find_modules(__name__))
 
 
-def _name_folder(module: str) -> str:
+def _store_name_of(module: str) -> str:
     return module.split(".")[-2].replace("_", "-")
 
 
 @cache
 def find_parts(part: str) -> dict[str, str]:
     """Maps the name of each built-in folder that has the file `part` to that file's module. It imports nothing."""
-    return {_name_folder(module): module for module in _list_modules() if module.endswith(f".{part}")}
+    return {_store_name_of(module): module for module in _list_modules() if module.endswith(f".{part}")}
 
 
 def _list_built_in_kinds() -> Collection[str]:
@@ -64,7 +64,7 @@ def find_foreign_parts(part: str, store: str | None = None) -> Iterator[EntryPoi
             for module in FOREIGN.get(name) or ():
                 if module.endswith(f".{part}"):
                     is_nested = module != f"{entry.value}.{part}"
-                    yield replace(entry, name=_name_folder(module) if is_nested else name, value=module)
+                    yield replace(entry, name=_store_name_of(module) if is_nested else name, value=module)
 
 
 def _accept_part(part: str, store: str, module: object) -> ModuleType:

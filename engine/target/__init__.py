@@ -8,7 +8,7 @@ from typing import TypedDict
 from engine.errors import BadInput, Problem, suggest
 from engine.formats.json_object import Json
 from engine.kinds import canonical
-from engine.kinds import of as of_kind
+from engine.kinds import facts_of as of_kind
 from engine.parameters import build, dump
 from engine.target._from_document import MAX_LOG_FILES as MAX_LOG_FILES
 from engine.target._from_document import NODE_KEYS as NODE_KEYS
@@ -22,20 +22,20 @@ from engine.target._from_document import (
     read_node,
     read_service_names,
 )
-from engine.target._from_document import sealed_driver as sealed_driver
-from engine.target._from_document import share_of_nodes as share_of_nodes
+from engine.target._from_document import parse_share_of_nodes as parse_share_of_nodes
+from engine.target._from_document import seal_driver_secrets as seal_driver_secrets
 from engine.target._nodes import UDP as UDP
 from engine.target._nodes import WORKER as WORKER
 from engine.target._nodes import Node as Node
 from engine.target._nodes import NodeDocument as NodeDocument
 from engine.target._nodes import NodeOptions as NodeOptions
-from engine.target._nodes import identity as identity
 from engine.target._nodes import join_address as join_address
 from engine.target._nodes import kind_of as kind_of
-from engine.target._nodes import nowhere as nowhere
+from engine.target._nodes import normalize_address as normalize_address
+from engine.target._nodes import placeholder_address as placeholder_address
 from engine.target._nodes import split_address as split_address
 from engine.target.connection import Connection
-from engine.target.entry import ENTRY, connection_at, sealed_entry, split_entry
+from engine.target.entry import ENTRY, entry_connection, seal_entry, split_entry
 
 TARGET_KEYS = (
     "name",
@@ -113,7 +113,7 @@ class Target:
             for node in self.nodes
         )
         object.__setattr__(self, "nodes", nodes)
-        object.__setattr__(self, "entry", sealed_entry(self.entry))
+        object.__setattr__(self, "entry", seal_entry(self.entry))
 
     def node(self, name: str) -> Node:
         for node in self.nodes:
@@ -136,7 +136,7 @@ class Target:
         """The entry address as a node that nothing controls; None without one."""
         if not self.entry:
             return None
-        connection = connection_at(self.entry, self.connection)
+        connection = entry_connection(self.entry, self.connection)
         return Node(
             ENTRY, split_entry(self.entry)[0], kind=self.kind, connection=connection, quotable=self.quotable
         )
@@ -153,11 +153,11 @@ class Target:
 
     @property
     def nodes_and_entry(self) -> tuple[Node, ...]:
-        """All that is connected to."""
+        """The nodes and the entry address, which are all that chaosboard connects to."""
         return (*self.nodes, entry) if (entry := self.entry_node) else self.nodes
 
     def for_clients(self) -> "Target":
-        """The service as its clients know it: with an entry address, that is its only node."""
+        """Returns the service as its clients know it: with an entry address, that is its only node."""
         if (entry := self.entry_node) is None:
             return self
         return replace(self, nodes=(entry,), connection=entry.connection, selector={})
@@ -216,7 +216,7 @@ class Target:
         if not isinstance(journeys, list | tuple) or not all(isinstance(j, Mapping) for j in journeys):
             problems.append(Problem(f"{where}.journeys", "must be a list of journeys with name and steps"))
         try:
-            max_down = share_of_nodes(data.get("max_down", 1.0))
+            max_down = parse_share_of_nodes(data.get("max_down", 1.0))
         except BadInput as error:
             problems += [replace(p, where=f"{where}.max_down") for p in error.problems]
         if not data.get("name"):
@@ -274,7 +274,7 @@ class Target:
 
 
 def why_too_many_nodes(nodes: object, before: int = 0) -> str:
-    """Why a service can't have this list of nodes; "" where it can. It may keep the number that it had `before`."""
+    """Returns why a service can't have so many nodes, or "". It may keep the number that it had `before`."""
     if isinstance(nodes, list | tuple) and len(nodes) > max(MAX_NODES, before):
         return f"The service has {len(nodes):,} nodes. Use at most {MAX_NODES}, or split the service."
     return ""

@@ -68,12 +68,13 @@ class Effect:
 
     @classmethod
     def counted(cls, holds: bool, hits: int, unit: str, *, estimated: bool = False) -> "Effect":
+        """Returns the effect of a fault that counts its hits, with a text such as `hit 12 requests`."""
         text = f"hit {'about ' if estimated else ''}{count(hits, unit)}"
         return cls(holds, text, hits > 0, hits=hits, unit=unit, estimated=estimated)
 
     @classmethod
     def total(cls, effects: Iterable["Effect"]) -> "Effect | None":
-        """The sum of those that count hits; None where none does. One hit on any node or link is enough."""
+        """Adds up the effects that count hits, or returns None if none does. One hit anywhere is enough."""
         counting = [effect for effect in effects if effect.hits is not None]
         if not counting:
             return None

@@ -142,7 +142,7 @@ def read_node(data: object, default_driver: object, kind: str, where: str) -> No
         address=address,
         upstream=str(data.get("upstream") or ""),
         control=str(control),
-        control_params=sealed_driver(control, params or {}),
+        control_params=seal_driver_secrets(control, params or {}),
         tags=tuple(tags),
         aliases=tuple(aliases),
         zone=zone,
@@ -165,7 +165,7 @@ def is_place_name(name: str) -> bool:
     return _is_tag(name) and name.isprintable() and len(name) <= MAX_PLACE_NAME
 
 
-def sealed_driver(driver: str, params: Mapping[str, object]) -> Json:
+def seal_driver_secrets(driver: str, params: Mapping[str, object]) -> Json:
     """Returns the parameters of a node's driver as they may be stored."""
     logins = ("password", "passphrase") if driver == "ssh" else ()
     return {
@@ -197,7 +197,7 @@ def _default_name(where: str) -> str:
     return f"{WORKER}-{int(where.rpartition('.')[2]) + 1}"
 
 
-def share_of_nodes(value: object) -> float:
+def parse_share_of_nodes(value: object) -> float:
     """Parses a share of nodes, given as `50%` or as a number up to 1. Raises BadInput."""
     try:
         parsed = units.parse(value, "share") if "%" in str(value) else float(str(value))

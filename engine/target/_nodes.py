@@ -92,7 +92,7 @@ class Node:
 
     @property
     def key(self) -> str:
-        """The same text for the same node in any service: its address, or else its driver with the parameters."""
+        """A text that identifies the node in any service: its address, or else its driver with the parameters."""
         return self.address or json.dumps({self.control: self.control_params}, sort_keys=True)
 
     @property
@@ -101,10 +101,10 @@ class Node:
         return self.host.endswith(NOWHERE)
 
     def gone(self) -> "Node":
-        """The node without an address."""
+        """Returns a copy of the node with a placeholder address, for a node that its selector no longer finds."""
         if self.absent or self.portless:
             return self
-        return replace(self, address=nowhere(self.name, self.port), aliases=())
+        return replace(self, address=placeholder_address(self.name, self.port), aliases=())
 
     @property
     def protocol(self) -> str:
@@ -134,17 +134,17 @@ class Node:
 
 
 def kind_of(nodes: Sequence[Node], kind: str) -> str:
-    """`kind`, but WORKER in place of the default where no node has an address."""
+    """Returns `kind`, or WORKER in place of the default `tcp` if no node has an address."""
     return WORKER if kind == "tcp" and nodes and all(node.portless for node in nodes) else kind
 
 
-def nowhere(name: str, port: int = 1) -> str:
-    """The address of a node that has none."""
+def placeholder_address(name: str, port: int = 1) -> str:
+    """Returns the address that stands in for a node that has none."""
     return f"{re.sub(r'[^A-Za-z0-9.-]+', '-', name)}{NOWHERE}:{port}"
 
 
-def identity(address: str) -> str:
-    """The same text for the same address, whether the host is called localhost or 127.0.0.1."""
+def normalize_address(address: str) -> str:
+    """Replaces localhost with 127.0.0.1, so that two spellings of an address compare equal."""
     return address.replace("localhost:", "127.0.0.1:")
 
 
@@ -154,7 +154,7 @@ def join_address(host: str, port: str | int) -> str:
 
 
 def split_address(address: str) -> tuple[str, int]:
-    """Host and port of "host:port" or "[v6]:port", the host in ASCII; raises ValueError saying what would be right."""
+    """Splits "host:port" or "[v6]:port" into an ASCII host and a port. Raises ValueError with a remedy."""
     if "@" in address:  # not repeated: it may have a password
         raise ValueError("The address contains @. Write host:port, and enter the login under connection.")
     host, colon, port = address.strip().rpartition(":")

@@ -33,8 +33,8 @@ ROLES = ("leader", "followers", "one-follower")
 WORDS = (*ROLES, "one", "minority", "majority", "all")
 
 
-def candidates(wanted: Sequence[str], target: Target) -> str:
-    """Which nodes it may hit, in words, before they are resolved: `the leader`, `one of n1, n2, n3`."""
+def describe_selection(wanted: Sequence[str], target: Target) -> str:
+    """Returns in words which nodes a selection may hit, such as `the leader` or `one of n1, n2, n3`."""
     names = [node.name for node in target.nodes]
     texts = {
         "leader": "the leader",
@@ -46,13 +46,15 @@ def candidates(wanted: Sequence[str], target: Target) -> str:
         QUORUM: f"{len(names) // 2 + 1} of {len(names)} nodes",
         "all": "all nodes",
     }
-    return ", ".join(texts.get(word) or duty_title(word, target) or _in_words(word, names) for word in wanted)
+    return ", ".join(
+        texts.get(word) or duty_title(word, target) or _describe_word(word, names) for word in wanted
+    )
 
 
 def duty_title(word: str, target: Target) -> str:
     """Returns words such as `the coordinator of group billing`, or "" if `word` names no duty in this service."""
     name, colon, subject = word.partition(":")
-    duty = kinds.of(target.kind).duties.get(name)
+    duty = kinds.facts_of(target.kind).duties.get(name)
     if not duty or any(node.name == word for node in target.nodes):
         return ""
     if not colon:
@@ -60,7 +62,7 @@ def duty_title(word: str, target: Target) -> str:
     return duty.title.format(subject) if re.fullmatch(duty.subject, subject) else ""
 
 
-def _in_words(word: str, names: list[str]) -> str:
+def _describe_word(word: str, names: list[str]) -> str:
     if word in names:
         return word
     if word.startswith(UP_TO):
@@ -80,10 +82,10 @@ def _in_words(word: str, names: list[str]) -> str:
 
 
 def needs_leader(wanted: Sequence[str]) -> bool:
-    return any(word in ROLES for word in wanted) or needs_kinds(wanted)
+    return any(word in ROLES for word in wanted) or needs_follower_kinds(wanted)
 
 
-def needs_kinds(wanted: Sequence[str]) -> bool:
+def needs_follower_kinds(wanted: Sequence[str]) -> bool:
     return any(word == QUORUM or word.startswith(FOLLOWER) for word in wanted)
 
 
@@ -101,8 +103,8 @@ def spares_leader(word: str) -> bool:
     return word in ("followers", "one-follower") or word.startswith(FOLLOWER)
 
 
-def by_kind(word: str, leader: str, followers: Mapping[str, Follower]) -> list[str]:
-    """Returns no node for a word that does not depend on the kinds of follower. Raises Refused."""
+def select_by_follower_kind(word: str, leader: str, followers: Mapping[str, Follower]) -> list[str]:
+    """Returns the nodes that `quorum` or `follower:…` selects, and none for another word. Raises Refused."""
     if word == QUORUM:
         return [leader, *quorum(followers)]
     if not word.startswith(FOLLOWER):
@@ -116,14 +118,14 @@ def by_kind(word: str, leader: str, followers: Mapping[str, Follower]) -> list[s
 
 
 def max_nodes(wanted: Sequence[str], target: Target) -> int:
-    """The most nodes that it can hit; raises Refused where it names an unknown node."""
+    """Returns the most nodes that the selection can hit. Raises Refused if it names an unknown node."""
     leader = target.nodes[0].name if needs_leader(wanted) else None
     words = [word.removeprefix(UP_TO) for word in wanted]
-    certain = named(words, target)
-    others = [word for word in words if not named([word], target)]
+    certain = certain_nodes(words, target)
+    others = [word for word in words if not certain_nodes([word], target)]
     drawn = sum(len(_resolve_word(word, target, leader, random.Random(0))) for word in others)
     if not certain and not drawn:
-        raise _hits_no_node(wanted, target)
+        raise _no_match_error(wanted, target)
     return min(len(certain) + drawn, len(target.nodes))
 
 
@@ -134,7 +136,7 @@ def resolve(
     dice: random.Random,
     busy: Collection[str] = (),
 ) -> list[str]:
-    """The names of the nodes that are hit, in the target's order; raises Refused where there are none.
+    """Returns the names of the nodes that are hit, in the target's order. Raises Refused if there are none.
 
     The dice choose nodes that are `busy` with another fault only where too few others are left.
     """
@@ -142,11 +144,11 @@ def resolve(
     for word in wanted:
         chosen.update(_resolve_word(word, target, leader, dice, busy))
     if not chosen:
-        raise _hits_no_node(wanted, target)
+        raise _no_match_error(wanted, target)
     return [node.name for node in target.nodes if node.name in chosen]
 
 
-def _hits_no_node(wanted: Sequence[str], target: Target) -> Refused:
+def _no_match_error(wanted: Sequence[str], target: Target) -> Refused:
     remedy = "A minority needs at least 3 nodes." if "minority" in wanted else ""
     if place := next(filter(None, map(read_place, wanted)), None):
         remedy = place.refusal_for([target]).remedy
@@ -163,10 +165,10 @@ def _resolve_word(
         if leader is None:
             raise Refused("No leader found.", "Select a node instead.")
         followers = [name for name in names if name != leader]
-        if needs_kinds([word]):
-            return _example(word, leader, followers)
+        if needs_follower_kinds([word]):
+            return _stand_in_nodes(word, leader, followers)
         if word == "one-follower":
-            return _draw(min(1, len(followers)), followers, dice, busy)
+            return _draw_nodes(min(1, len(followers)), followers, dice, busy)
         return [leader] if word == "leader" else followers
     # The first nodes stand in while a fault is planned. A run passes the real names instead.
     if most := most_beside_leader([word]):
@@ -175,23 +177,24 @@ def _resolve_word(
         return names[:1]
     if names_group(word):
         return [node.name for node in target.nodes if is_named(node, [word])]
-    return _draw(_count(word, target, dice), names, dice, busy)
+    return _draw_nodes(_node_count(word, target, dice), names, dice, busy)
 
 
-def _example(word: str, leader: str, followers: Sequence[str]) -> list[str]:
-    """Stands in while a fault is planned. A run asks the nodes for their kinds, and passes their names instead."""
+def _stand_in_nodes(word: str, leader: str, followers: Sequence[str]) -> list[str]:
+    """Returns stand-ins for `quorum` or `follower:…` while a fault is planned. A run passes the real names."""
     kind = next((kind for kind in FollowerKind if word == f"{FOLLOWER}{kind}"), FollowerKind.ORDINARY)
-    return by_kind(word, leader, dict.fromkeys(followers, Follower(kind)))
+    return select_by_follower_kind(word, leader, dict.fromkeys(followers, Follower(kind)))
 
 
-def _draw(count: int, names: Sequence[str], dice: random.Random, busy: Collection[str]) -> list[str]:
+def _draw_nodes(count: int, names: Sequence[str], dice: random.Random, busy: Collection[str]) -> list[str]:
+    """Picks `count` of the names at random, and busy ones only if too few others are left."""
     free = [name for name in names if name not in busy]
     rest = [name for name in names if name in busy]
     return dice.sample(free, min(count, len(free))) + dice.sample(rest, max(count - len(free), 0))
 
 
-def _count(word: str, target: Target, dice: random.Random) -> int:
-    """How many of the nodes `word` means."""
+def _node_count(word: str, target: Target, dice: random.Random) -> int:
+    """Returns how many nodes a word such as `majority`, `2` or `<=50%` selects. Raises Refused."""
     total = len(target.nodes)
     counts = {"one": 1, "minority": (total - 1) // 2, "majority": total // 2 + 1, "all": total}
     if word in counts:
@@ -202,7 +205,7 @@ def _count(word: str, target: Target, dice: random.Random) -> int:
         return int(word)
     share = word.removeprefix(UP_TO)
     if not share.endswith("%"):
-        duties = (f"{name}:{duty.example}" for name, duty in kinds.of(target.kind).duties.items())
+        duties = (f"{name}:{duty.example}" for name, duty in kinds.facts_of(target.kind).duties.items())
         forms = ("2", "50%", "<=50%", "tag:…", "zone:…", "host:…")
         known = ", ".join((*WORDS, *forms, *duties, *(n.name for n in target.nodes)))
         raise Refused(f"There is no node called {word!r}.", f"Choose from: {known}.")
@@ -224,28 +227,28 @@ def is_named(node: Node, wanted: Sequence[str]) -> bool:
     return not own.isdisjoint(wanted)
 
 
-def named(wanted: Sequence[str], target: Target) -> set[str]:
-    """The names of the nodes that are certain to be hit."""
+def certain_nodes(wanted: Sequence[str], target: Target) -> set[str]:
+    """Returns the names of the nodes that the selection is certain to hit."""
     return {n.name for n in target.nodes if "all" in wanted or is_named(n, wanted)}
 
 
-def eligible(wanted: Sequence[str], target: Target) -> list[Node]:
-    """The nodes that may be hit: those that are named, or whose tags, zones or hosts are, else all."""
+def eligible_nodes(wanted: Sequence[str], target: Target) -> list[Node]:
+    """Returns the nodes that the selection names, also by tag, zone or host, or all if it names none."""
     return [n for n in target.nodes if is_named(n, wanted)] or list(target.nodes)
 
 
 def why_not_at_once(count: int, target: Target) -> str:
-    """Why the target's environment does not allow faults on `count` nodes at once; "" where it does."""
-    if count <= allowed(target):
+    """Returns why the target's environment forbids faults on `count` nodes at once, or ""."""
+    if count <= max_faulty_nodes(target):
         return ""
     share = units.show(target.max_down, "share")
     return Reason(
         f"Fault would hit {count} of {len(target.nodes)} nodes of {target.name}. "
-        f"The limit for {target.environment} is {allowed(target)} ({share}).",
+        f"The limit for {target.environment} is {max_faulty_nodes(target)} ({share}).",
         Cause.BLAST_RADIUS,
     )
 
 
-def allowed(target: Target) -> int:
-    """How many nodes of `target` may have a fault at once."""
+def max_faulty_nodes(target: Target) -> int:
+    """Returns how many nodes of `target` may have a fault at once."""
     return max(math.floor(target.max_down * len(target.nodes) + 1e-9), 0)

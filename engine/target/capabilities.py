@@ -46,7 +46,7 @@ Needs = type | tuple[type, ...] | Either  # a tuple: one driver must offer all o
 
 
 def ways_of(needs: Needs) -> list[tuple[type, ...]]:
-    """The sets of capabilities of which one is enough."""
+    """Returns the alternative sets of capabilities, any one of which meets `needs`."""
     ways = needs.ways if isinstance(needs, Either) else (needs,)
     return [way if isinstance(way, tuple) else (way,) for way in ways]
 

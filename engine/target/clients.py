@@ -9,7 +9,7 @@ from engine.wire.http import Http
 
 
 def refuse_forbidden(nodes: Iterable[Node]) -> None:
-    """Raises Refused where a node may not be reached. Clients of other projects do not ask `reach` themselves."""
+    """Raises Refused if a node's address is forbidden. Third-party clients don't ask `reach` themselves."""
     for node in (node for node in nodes if not node.portless):
         try:
             reach.permit(node.host, node.port)
@@ -18,6 +18,6 @@ def refuse_forbidden(nodes: Iterable[Node]) -> None:
 
 
 def http_pool(node: Node, connections: int = 64, keep: bytes = b"") -> Http:
-    """Kept HTTP connections. Requests carry `node.connection.request_headers()` where the service wants a login."""
+    """Returns a pool of HTTP connections to the node. To log in, send `node.connection.request_headers()`."""
     connection = node.connection
     return Http(node.host, node.port, connections, keep, connection.context(), connection.server_name)

@@ -14,11 +14,11 @@ class Connected:
 
     @classmethod
     def of(cls, captured: Captured) -> Self:
-        """Those of a captured state, which holds what `captured` returned."""
+        """Rebuilds the instance from the connection that `captured` put into an undo record."""
         return cls(build(Connection, captured.get("connection")))
 
     @property
     def captured(self) -> Captured:
-        """The connection, with its secrets sealed, to be captured where it says something."""
+        """The part of an undo record that holds the connection, with sealed secrets. It is empty for the default one."""
         connection = dump(self.connection)
         return {"connection": connection} if connection else {}

@@ -14,7 +14,7 @@ from engine.errors import Refused
 from engine.formats.json_object import Json
 from engine.parameters import BadParameter, build, dump, param
 from engine.target import urls
-from engine.target.http import DataRequests, LeaderRequest, sealed_headers
+from engine.target.http import DataRequests, LeaderRequest, seal_headers
 from engine.target.urls.options import CLIENT_OPTIONS
 from engine.wire.names import ascii_host
 
@@ -136,19 +136,19 @@ class Connection:
         return hash(tuple(value for value in vars(self).values() if not isinstance(value, dict | list)))
 
     def context(self) -> ssl.SSLContext | None:
-        """What a TLS connection is made with; None where the service speaks none. Raises Refused for a bad file."""
+        """Returns the TLS context, or None if the service has no TLS. Raises Refused for a bad file."""
         if not self.tls:
             return None
         files = self.ca, self.certificate, self.certificate_key
-        return _context(*files, self.verify, self.verify_name, self.server_name, self.http2)
+        return _build_tls_context(*files, self.verify, self.verify_name, self.server_name, self.http2)
 
     def login(self) -> tuple[str, str]:
-        """User and password, in plain text: for the moment of a login, never to be kept or told."""
+        """Returns the user and the password in plain text. Use them to log in, and never store or show them."""
         return self.user, credentials.reveal(self.password)
 
     def request_headers(self) -> dict[str, str]:
-        """HTTP headers that log in, and those that were given; in plain text, as `login`."""
-        headers = revealed(self.headers)
+        """Returns the configured HTTP headers and those that log in, in plain text. Never store them."""
+        headers = reveal_headers(self.headers)
         if self.token:
             headers["Authorization"] = f"Bearer {_header_value('The token', self.token)}"
         elif self.user or self.password:
@@ -159,20 +159,20 @@ class Connection:
         return headers
 
     def over(self, values: Mapping[str, Any]) -> "Connection":
-        """This connection with some parameters replaced, as an experiment has them. Raises BadInput."""
+        """Returns a copy with the parameters in `values` replaced, as an experiment does. Raises BadInput."""
         return build(Connection, {**dump(self), **values}, "connection")
 
 
-sealed = sealed_headers
+sealed = seal_headers
 
 
-def revealed(headers: Mapping[str, str]) -> dict[str, str]:
-    """Headers in plain text. Raises Refused for a secret that is missing or can't be sent."""
+def reveal_headers(headers: Mapping[str, str]) -> dict[str, str]:
+    """Returns the headers in plain text. Raises Refused for a secret that is missing or can't be sent."""
     return {name: _header_value(f"The header {name}", value) for name, value in headers.items()}
 
 
 def _header_value(what: str, stored: str) -> str:
-    """Without the line break that secrets from variables often end with; one within would begin another header."""
+    """Reveals and strips a header's value. Raises Refused for a line break, which would begin another header."""
     value = credentials.reveal(stored).strip()
     if re.search(r"[\r\n\0]", value):
         raise Refused(f"{what} has several lines, which can't be sent.", "Enter it as one line.")
@@ -210,10 +210,10 @@ class _Context(ssl.SSLContext):
 
 
 @cache
-def _context(
+def _build_tls_context(
     ca: str, certificate: str, key: str, verify: bool, verify_name: bool, server_name: str, http2: bool
 ) -> ssl.SSLContext:
-    """`http2` only keeps contexts apart: httpx makes the one that it gets offer HTTP/2."""
+    """Builds a cached TLS context. `http2` only keeps contexts apart, as httpx makes its own offer HTTP/2."""
     context = _Context(ssl.PROTOCOL_TLS_CLIENT)
     context.server_name = ascii_host(server_name)
     for path in filter(None, ("" if ca == "system" else ca, certificate, certificate and key)):
@@ -239,7 +239,7 @@ def _context(
 
 
 def read_url(url: str) -> tuple[str, list[str], Json]:
-    """As `from_url`, with an address for each host of a URL such as `postgres://app@a:5432,b:5433/shop`."""
+    """Returns the kind, all addresses and the `Connection` parameters of a URL such as `postgres://a:5432,b:5433/shop`."""
     read = urls.read(url)
     if read.sentinel_login:
         raise ValueError(
@@ -250,7 +250,7 @@ def read_url(url: str) -> tuple[str, list[str], Json]:
 
 
 def from_url(url: str) -> tuple[str, str, Json]:
-    """Kind of service, `host:port`, and parameters of `Connection` in a URL such as `rediss://app:pw@host/0`.
+    """Returns the kind, `host:port` and the `Connection` parameters of a URL such as `rediss://app:pw@host/0`.
 
     Raises ValueError saying what would be right. Settings of other clients, such as the size of a pool, are left out,
     but one about TLS never is.

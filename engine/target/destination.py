@@ -19,7 +19,7 @@ class Destination:
 
     @classmethod
     def read(cls, text: str) -> "Destination":
-        """From `db`, `pay.example.test:443` or `db (10.0.0.5:5432, db:5432)`. Raises ValueError."""
+        """Parses `db`, `pay.example.test:443` or `db (10.0.0.5:5432, db:5432)`. Raises ValueError."""
         text = text.strip()
         if "://" in text:
             raise ValueError(
@@ -37,7 +37,7 @@ class Destination:
 
     @classmethod
     def of(cls, service: str, known: Iterable[str]) -> "Destination":
-        """A service, at those of the `known` texts that are a host and port."""
+        """Returns the service as a destination, with those of the `known` texts that are a host and port."""
         addresses = []
         for address in dict.fromkeys(known):
             with suppress(ValueError):
@@ -50,7 +50,7 @@ class Destination:
         return self.addresses != (self.name,)
 
     def text(self) -> str:
-        """What `read` reads."""
+        """Returns the destination in the form that `read` parses."""
         return (
             f"{self.name} ({', '.join(self.addresses)})" if self.is_service and self.addresses else self.name
         )

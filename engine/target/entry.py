@@ -18,7 +18,7 @@ _OWN = {"tls", "path", "database", "options", "url_options", "ca"}  # what its U
 
 
 def split_entry(entry: str) -> tuple[str, Json]:
-    """`host:port`, and the parameters of `Connection` that its URL sets. Raises ValueError saying what would be right."""
+    """Returns `host:port` and the `Connection` parameters that the entry's URL sets. Raises ValueError."""
     if (length := len(SEALED_PART.sub("", entry))) > MAX_LENGTH:
         raise ValueError(f"Has {length} characters. Use at most {MAX_LENGTH}.")
     if not entry.isprintable():
@@ -36,13 +36,13 @@ def split_entry(entry: str) -> tuple[str, Json]:
     return address, given
 
 
-def sealed_entry(entry: str) -> str:
-    """Seals the secrets in its HTTP path."""
+def seal_entry(entry: str) -> str:
+    """Seals the secrets in the HTTP path of an entry address."""
     return sealed_path(entry) if entry.startswith(("http://", "https://")) else entry
 
 
-def connection_at(entry: str, nodes: Connection) -> Connection:
-    """How the entry is reached. It has no second port for checks, and leads to a server and not to a Sentinel."""
+def entry_connection(entry: str, nodes: Connection) -> Connection:
+    """Adapts the nodes' connection to the entry address, which has no port for checks and is no Sentinel."""
     own = {"port": None, "sentinel": "", **split_entry(entry)[1]}
     merged = {name: getattr(nodes, name) | own.get(name, {}) for name in ("options", "url_options")}
     return replace(nodes, **own | merged)

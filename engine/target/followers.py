@@ -39,7 +39,7 @@ class Follower(NamedTuple):
 
     @property
     def lateness(self) -> str:
-        """Returns the predicate of a sentence about a delayed follower."""
+        """The words for a delayed follower that follow its name in a sentence."""
         return f"applies changes with a delay of {text.limit(self.delay, 'duration')}"
 
 

@@ -25,7 +25,7 @@ def withhold() -> None:
 
 @contextmanager
 def lend(is_allowed: bool) -> Iterator[None]:
-    """Lifts `withhold` for the request of one user."""
+    """Allows the account's logins during the request of one user, in spite of `withhold`."""
     token = _is_lent.set(is_allowed)
     try:
         yield
@@ -34,6 +34,7 @@ def lend(is_allowed: bool) -> Iterator[None]:
 
 
 def may_use(connection: Connection) -> bool:
+    """Returns whether the connection may use the logins of chaosboard's own account."""
     if connection.host_login is None:
         return not _is_withheld or _is_lent.get()
     return connection.host_login
@@ -41,7 +42,7 @@ def may_use(connection: Connection) -> bool:
 
 def would_use(kind: str, connection: Connection) -> bool:
     """Returns whether the account has a password or a certificate for this kind of store that the connection lacks."""
-    facts = kinds.of(kind)
+    facts = kinds.facts_of(kind)
     has_password = not connection.password and _exists_any(facts._host_passwords)
     return has_password or (not connection.certificate and _exists_any(facts._host_certificates))
 

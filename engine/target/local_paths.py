@@ -30,26 +30,26 @@ NOT_LOCAL = {
 }  # the driver on another host; keys that the user chooses
 
 
-def anchored(target: Target) -> Target:
+def with_absolute_paths(target: Target) -> Target:
     document = target.to_dict()
-    changed = anchored_document(document)
+    changed = make_paths_absolute(document)
     return target if changed == document else Target.from_dict(changed)
 
 
-def anchored_document(document: Any) -> Any:
-    """The document of a service, with paths that mean the same in every process."""
+def make_paths_absolute(document: Any) -> Any:
+    """Returns the document of a service with absolute paths, which mean the same in every process."""
     here = Path.cwd()
     if here != ROOT:
-        return _walk(document, here)
+        return _resolve_paths(document, here)
     # The board and all other parts run in ROOT, but nothing is written beside installed code.
-    return _walk(document, state.root()) if installation.INSTALLED else document
+    return _resolve_paths(document, state.root()) if installation.INSTALLED else document
 
 
-def _walk(value: Any, base: Path, key: str = "") -> Any:
+def _resolve_paths(value: Any, base: Path, key: str = "") -> Any:
     if isinstance(value, Mapping) and key not in NOT_LOCAL:
-        return {name: _walk(part, base, name) for name, part in value.items()}
+        return {name: _resolve_paths(part, base, name) for name, part in value.items()}
     if isinstance(value, list):
-        return [_walk(part, base, key) for part in value]
+        return [_resolve_paths(part, base, key) for part in value]
     if isinstance(value, str) and key in SECRETS and value.startswith(FROM_FILE):
         return FROM_FILE + _absolute(value.removeprefix(FROM_FILE), base)
     if key == "ca" and value == "system":

@@ -33,14 +33,14 @@ class Management:
         return await self.pool.request("GET", path)
 
 
-def management(
+def management_client(
     node: Node, port: int | None, distance: int, *, tls: bool = True, headers: dict[str, str] | None = None
 ) -> Management:
-    """That of `port`, of the option `management_port`, or else of the port `distance` above the node's own.
+    """Returns a client for `port`, else the option `management_port`, else the node's own port plus `distance`.
 
     It bypasses a link proxy. Raises Refused for a bad option.
     """
-    port = port or _port(node)
+    port = port or _configured_port(node)
     host, own_port = split_address(node.own_address)
     connection = node.connection
     context = connection.context() if tls else None
@@ -48,8 +48,8 @@ def management(
     return Management(pool, headers or {})
 
 
-def _port(node: Node) -> int | None:
-    """`management_port` is one port, or one for each node: `n1=8081 n2=8082`."""
+def _configured_port(node: Node) -> int | None:
+    """Reads the option `management_port`, which is one port, or one for each node: `n1=8081 n2=8082`."""
     given, ports = str(node.connection.options.get("management_port", "")), {}
     for word in given.replace(",", " ").split():
         name, _, port = word.rpartition("=")
@@ -60,8 +60,8 @@ def _port(node: Node) -> int | None:
 
 
 def rabbitmq_api(node: Node, user: str, password: str, port: int | None, tls: bool) -> Management:
-    """What is given here counts before the options of the connection. Raises Refused for a bad option."""
+    """Returns a client for RabbitMQ's management API. The arguments override the connection. Raises Refused."""
     token = b64encode(f"{user or 'guest'}:{password or 'guest'}".encode()).decode()
     tls = tls and str(node.connection.options.get("management_tls")).lower() not in ("no", "false")
     headers = {"Authorization": f"Basic {token}"}
-    return management(node, port, RABBITMQ_DISTANCE, tls=tls, headers=headers)
+    return management_client(node, port, RABBITMQ_DISTANCE, tls=tls, headers=headers)

@@ -9,13 +9,13 @@ from engine.target import split_address
 from engine.wire import reach
 from engine.wire.dial import is_address
 
-__all__ = ["address_of", "are_several_hosts", "by_name", "ips_of"]
+__all__ = ["address_of", "are_several_hosts", "ips_of", "named_addresses"]
 
 TIMEOUT = 2.0  # seconds for each answer of a name server
 
 
 def address_of(host: object, port: object = "") -> str:
-    """Only the host if the port is empty or 0."""
+    """Returns `host:port`, or only the host if the port is empty or 0."""
     name = f"[{host}]" if ":" in str(host) else str(host)
     return f"{name}:{port}" if port and port != "0" else name
 
@@ -26,7 +26,7 @@ async def ips_of(address: str) -> frozenset[str]:
     return frozenset(str(record[4][0]).removeprefix("::ffff:") for record in records)
 
 
-async def by_name(address: str, guesses: Iterable[str] = ()) -> list[str]:
+async def named_addresses(address: str, guesses: Iterable[str] = ()) -> list[str]:
     """Returns `ip:port` as `name:port`, for each guess and for the reverse name, if that resolves to only this host."""
     ip, port = split_address(address)
     if not is_address(ip):

@@ -69,7 +69,7 @@ class Topology:
 
     @classmethod
     def read(cls, text: str, links: Sequence[str] = ()) -> "Topology":
-        """Reads what `text()` and `links` hold; raises ValueError saying what would be right."""
+        """Parses a topology from its line and its links. Raises ValueError with a remedy."""
         kind, *whom = text.replace(",", " ").split() or [BY_HAND]
         if kind not in KINDS:
             raise ValueError(f"Unknown topology {kind!r}; {suggest(kind, KINDS)}")
@@ -78,26 +78,26 @@ class Topology:
         if len(whom) > KINDS[kind].most or (whom and not KINDS[kind].whom):
             allowed = KINDS[kind].whom or "nothing"
             raise ValueError(f"{kind} takes {allowed} after it, not {' '.join(whom)!r}")
-        links = separate(links)
+        links = split_links(links)
         if kind == BY_HAND and not links:
             raise ValueError("Add links, for example [n1 -> n2, n2 <-> n3]")
         if kind == "zone-from-zone" and not whom:
             raise ValueError("Add one or two tags, for example zone-from-zone zone-a zone-b")
-        return cls(kind, tuple(whom), tuple(_tidy(link) for link in links))
+        return cls(kind, tuple(whom), tuple(_normalize_link(link) for link in links))
 
     def text(self) -> str:
-        """What `read` reads back, together with `links`."""
+        """Returns the line that `read` parses, which is empty for links picked by hand."""
         return "" if self.kind == BY_HAND else " ".join([self.kind, *self.whom])
 
     @property
     def words(self) -> tuple[str, ...]:
-        """Every word that names nodes."""
-        return self.whom + tuple(word for link in self.links for side in _sides(link) for word in side)
+        """Every word that selects nodes, after the kind or in a link."""
+        return self.whom + tuple(word for link in self.links for side in _split_link(link) for word in side)
 
-    def with_words(self, replaced: Callable[[Sequence[str]], list[str]]) -> "Topology":
-        """Returns a copy in which each group of words that names nodes is replaced."""
+    def map_node_selectors(self, replaced: Callable[[Sequence[str]], list[str]]) -> "Topology":
+        """Returns a copy with `replaced` applied to each list of node selectors, such as `leader, n2`."""
         links = (
-            f" {_arrow(link)} ".join(", ".join(replaced(side)) for side in _sides(link))
+            f" {_arrow(link)} ".join(", ".join(replaced(side)) for side in _split_link(link))
             for link in self.links
         )
         return Topology(self.kind, tuple(replaced(self.whom)), tuple(links))
@@ -106,8 +106,8 @@ class Topology:
     def needs_leader(self) -> bool:
         return self.kind == "leader-alone" or blast_radius.needs_leader(self.words)
 
-    def drawn(self, target: Target) -> bool:
-        """Whether chance decides which links are cut."""
+    def is_random(self, target: Target) -> bool:
+        """Returns whether chance decides which links are cut."""
         if self.kind in ("all-from-all", "leader-alone", "zone-from-zone"):
             return False
         if self.kind in ("halves", "minority", "majorities-ring", "bridge"):
@@ -117,9 +117,9 @@ class Topology:
         return not certain or (self.kind in ("one-alone", "one-way") and not self.whom)
 
     def line(self) -> str:
-        """What it does, in a few words: `isolate n1 from the others`, `block n1 → n2`."""
+        """Describes the partition in a few words, such as `isolate n1 from the others` or `block n1 → n2`."""
         if self.kind == BY_HAND:
-            return f"block {join([arrows(link) for link in self.links])}"
+            return f"block {join([display_link(link) for link in self.links])}"
         return (
             _LINES_WITH_NODES[self.kind].format(join(self.whom))
             if self.whom
@@ -127,7 +127,7 @@ class Topology:
         )
 
     def cuts(self, target: Target, leader: str | None, dice: random.Random) -> Cuts:
-        """The (sender, receiver) pairs that are cut; raises Refused where the target's nodes do not allow it.
+        """Returns the (sender, receiver) pairs that are cut. Raises Refused if the target's nodes don't allow it.
 
         `leader` is the current leader, None where it is unknown. The same dice give the same pairs.
         """
@@ -148,7 +148,7 @@ class Topology:
         return cuts
 
     def example(self, target: Target, leader: str | None = None) -> Cuts:
-        """One possible result of `cuts`, always the same one: for a preview, and to report errors early."""
+        """Returns one possible result of `cuts`, always the same, for a preview and to report errors early."""
         first = target.nodes[0].name if self.needs_leader else None
         return self.cuts(target, leader or first, random.Random(0))
 
@@ -166,17 +166,17 @@ class _Nodes:
     leader: str | None
     dice: random.Random
 
-    def shuffled(self) -> list[str]:
+    def shuffled_names(self) -> list[str]:
         return self.dice.sample(self.names, len(self.names))
 
     def group(self, words: Sequence[str]) -> list[str]:
-        """The nodes that `words` name, and the clients where they are named."""
+        """Returns the nodes that `words` select, and the clients if they are named."""
         wanted = [word for word in words if word != CLIENTS]
         names = blast_radius.resolve(wanted, self.target, self.leader, self.dice) if wanted else []
         return [*names, CLIENTS] if CLIENTS in words else names
 
     def sides(self, left: Sequence[str], right: Sequence[str]) -> tuple[list[str], list[str]]:
-        """The nodes on both sides of a link, of which one may be the REST."""
+        """Returns the nodes on both sides of a link. One side may be REST, for all that the other doesn't name."""
         if list(left) == [REST]:
             return self.sides(right, left)[::-1]
         group = self.group(left)
@@ -185,7 +185,7 @@ class _Nodes:
     def rest(self, group: Sequence[str]) -> list[str]:
         return [name for name in self.names if name not in group]
 
-    def tagged(self, tag: str) -> list[str]:
+    def names_with_tag(self, tag: str) -> list[str]:
         """Returns the nodes that have this tag, or whose zone has this name."""
         if places.read_place(tag):
             return self.group([tag])
@@ -198,53 +198,53 @@ class _Nodes:
         return names
 
 
-def _to(senders: Sequence[str], receivers: Sequence[str]) -> Cuts:
+def _cut_one_direction(senders: Sequence[str], receivers: Sequence[str]) -> Cuts:
     return frozenset((a, b) for a in senders for b in receivers if a != b)
 
 
-def _between(left: Sequence[str], right: Sequence[str]) -> Cuts:
-    return _to(left, right) | _to(right, left)
+def _cut_both_directions(left: Sequence[str], right: Sequence[str]) -> Cuts:
+    return _cut_one_direction(left, right) | _cut_one_direction(right, left)
 
 
-def _all(topology: Topology, nodes: _Nodes) -> Cuts:
-    return _to(nodes.names, nodes.names)
+def _cut_all_links(topology: Topology, nodes: _Nodes) -> Cuts:
+    return _cut_one_direction(nodes.names, nodes.names)
 
 
-def _two_halves(names: Sequence[str]) -> Cuts:
+def _cut_between_halves(names: Sequence[str]) -> Cuts:
     half = len(names) // 2
-    return _between(names[:half], names[half:])
+    return _cut_both_directions(names[:half], names[half:])
 
 
-def _halves(topology: Topology, nodes: _Nodes) -> Cuts:
-    return _two_halves(nodes.shuffled())
+def _cut_random_halves(topology: Topology, nodes: _Nodes) -> Cuts:
+    return _cut_between_halves(nodes.shuffled_names())
 
 
-def _alone(topology: Topology, nodes: _Nodes) -> Cuts:
+def _isolate_one_node(topology: Topology, nodes: _Nodes) -> Cuts:
     group = nodes.group(topology.whom or ["one"])
-    return _between(group, nodes.rest(group))
+    return _cut_both_directions(group, nodes.rest(group))
 
 
-def _minority(topology: Topology, nodes: _Nodes) -> Cuts:
+def _isolate_minority(topology: Topology, nodes: _Nodes) -> Cuts:
     group = nodes.group(["minority"])
-    return _between(group, nodes.rest(group))
+    return _cut_both_directions(group, nodes.rest(group))
 
 
-def _leader(topology: Topology, nodes: _Nodes) -> Cuts:
-    return _between([str(nodes.leader)], nodes.rest([str(nodes.leader)]))
+def _isolate_leader(topology: Topology, nodes: _Nodes) -> Cuts:
+    return _cut_both_directions([str(nodes.leader)], nodes.rest([str(nodes.leader)]))
 
 
-def _bridge(topology: Topology, nodes: _Nodes) -> Cuts:
+def _cut_around_bridge(topology: Topology, nodes: _Nodes) -> Cuts:
     bridges = nodes.group(topology.whom or ["one"])
     if len(bridges) != 1:
         raise Refused(
             f"The bridge must be a single node, but {' '.join(topology.whom)} selects {len(bridges)}."
         )
-    return _two_halves([name for name in nodes.shuffled() if name not in bridges])
+    return _cut_between_halves([name for name in nodes.shuffled_names() if name not in bridges])
 
 
-def _ring(topology: Topology, nodes: _Nodes) -> Cuts:
-    """Each node sees its neighbors on a ring, and the opposite node where the number of links is odd."""
-    names = nodes.shuffled()
+def _cut_to_majorities_ring(topology: Topology, nodes: _Nodes) -> Cuts:
+    """Cuts all links but those to a node's neighbors on a ring, and to the opposite node if their number is odd."""
+    names = nodes.shuffled_names()
     n = len(names)
     degree = n // 2  # a node and so many others are the smallest majority
     seen = {frozenset((i, (i + step) % n)) for i in range(n) for step in range(1, degree // 2 + 1)}
@@ -256,47 +256,47 @@ def _ring(topology: Topology, nodes: _Nodes) -> Cuts:
     )
 
 
-def _one_way(topology: Topology, nodes: _Nodes) -> Cuts:
+def _cut_from_group(topology: Topology, nodes: _Nodes) -> Cuts:
     group = nodes.group(topology.whom or ["one"])
-    return _to(group, nodes.rest(group))
+    return _cut_one_direction(group, nodes.rest(group))
 
 
-def _clients(topology: Topology, nodes: _Nodes) -> Cuts:
-    return _between([CLIENTS], nodes.group(topology.whom or ["all"]))
+def _cut_off_clients(topology: Topology, nodes: _Nodes) -> Cuts:
+    return _cut_both_directions([CLIENTS], nodes.group(topology.whom or ["all"]))
 
 
-def _zones(topology: Topology, nodes: _Nodes) -> Cuts:
-    left = nodes.tagged(topology.whom[0])
-    right = nodes.tagged(topology.whom[1]) if len(topology.whom) > 1 else nodes.rest(left)
+def _cut_between_zones(topology: Topology, nodes: _Nodes) -> Cuts:
+    left = nodes.names_with_tag(topology.whom[0])
+    right = nodes.names_with_tag(topology.whom[1]) if len(topology.whom) > 1 else nodes.rest(left)
     if both := [name for name in left if name in right]:
         raise Refused(
             f"{join(both)} would be on both sides of the partition.", "Choose tags that no node shares."
         )
-    return _between(left, right)
+    return _cut_both_directions(left, right)
 
 
-def _picked_links(topology: Topology, nodes: _Nodes) -> Cuts:
+def _cut_picked_links(topology: Topology, nodes: _Nodes) -> Cuts:
     cuts: Cuts = frozenset()
     for link in topology.links:
-        left, right = nodes.sides(*_sides(link))
+        left, right = nodes.sides(*_split_link(link))
         arrow = _arrow(link)
-        cuts |= _to(left, right) if arrow != "<-" else frozenset()
-        cuts |= _to(right, left) if arrow != "->" else frozenset()
+        cuts |= _cut_one_direction(left, right) if arrow != "<-" else frozenset()
+        cuts |= _cut_one_direction(right, left) if arrow != "->" else frozenset()
     return cuts
 
 
 _MAKERS: dict[str, Callable[[Topology, _Nodes], Cuts]] = {
-    "all-from-all": _all,
-    "halves": _halves,
-    "one-alone": _alone,
-    "minority": _minority,
-    "majorities-ring": _ring,
-    "bridge": _bridge,
-    "one-way": _one_way,
-    "leader-alone": _leader,
-    "clients-from-nodes": _clients,
-    "zone-from-zone": _zones,
-    BY_HAND: _picked_links,
+    "all-from-all": _cut_all_links,
+    "halves": _cut_random_halves,
+    "one-alone": _isolate_one_node,
+    "minority": _isolate_minority,
+    "majorities-ring": _cut_to_majorities_ring,
+    "bridge": _cut_around_bridge,
+    "one-way": _cut_from_group,
+    "leader-alone": _isolate_leader,
+    "clients-from-nodes": _cut_off_clients,
+    "zone-from-zone": _cut_between_zones,
+    BY_HAND: _cut_picked_links,
 }
 _LINES_WITHOUT_NODES = {
     "all-from-all": "isolate all nodes from each other",
@@ -322,37 +322,37 @@ def _arrow(link: str) -> str:
     return _ARROW.findall(link)[0]  # type: ignore[no-any-return]  # findall gives texts: no groups
 
 
-def _sides(link: str) -> list[list[str]]:
+def _split_link(link: str) -> list[list[str]]:
     return [side.replace(",", " ").split() for side in _ARROW.split(link)]
 
 
-def separate(words: Sequence[str]) -> list[str]:
-    """The single links in `words`: each word is one, or together they are one line with semicolons."""
+def split_links(words: Sequence[str]) -> list[str]:
+    """Returns the single links in `words`. Each word is one, or together they are a line with semicolons."""
     if all(_ARROW.search(word) and len(word) > 3 and ";" not in word for word in words):
         return list(words)
     return [link.strip() for link in " ".join(words).split(";") if link.strip()]
 
 
-def _tidy(link: str) -> str:
-    """A link with regular spaces and commas; raises ValueError where it is none."""
-    sides = _sides(link)
+def _normalize_link(link: str) -> str:
+    """Rewrites a link with regular spaces and commas. Raises ValueError if it is not a link."""
+    sides = _split_link(link)
     if len(sides) != 2 or not all(sides):
         raise ValueError(f"{link!r} is not a link; write it like n1 -> n2 or n1 <-> n2")
     return f" {_arrow(link)} ".join(", ".join(side) for side in sides)
 
 
-def arrows(link: str) -> str:
-    """A link as people read it: `n1 → n2`."""
+def display_link(link: str) -> str:
+    """Writes a link with the arrow that people read, as in `n1 → n2`."""
     return _ARROW.sub(lambda match: _SIGNS[match[0]], link)
 
 
-def in_one_line(links: Sequence[str]) -> str:
-    """The links as the value of a form field; `Topology.read` takes it, also after it was split into words."""
-    return "; ".join(separate(links))
+def join_links(links: Sequence[str]) -> str:
+    """Joins the links for a form field. `Topology.read` takes the result, also when split into words."""
+    return "; ".join(split_links(links))
 
 
 def topology_of(fault: Any) -> Topology | None:
-    """The links that a fault cuts, or None; a partition without a topology cuts links of its `nodes`."""
+    """Returns the links that a fault cuts, or None. A partition without a topology cuts links of its `nodes`."""
     if not hasattr(fault, "topology") or fault.destination:
         return None
     if fault.topology or fault.links:
@@ -362,6 +362,6 @@ def topology_of(fault: Any) -> Topology | None:
     return Topology(BY_HAND, (), tuple(f"{other} {arrow} {', '.join(fault.nodes)}" for other in whom))
 
 
-def by_link(cuts: Cuts) -> list[tuple[str, str, bool]]:
-    """(sender, receiver, both ways) for each cut link, sorted; a link that is cut both ways comes once."""
+def list_links(cuts: Cuts) -> list[tuple[str, str, bool]]:
+    """Returns (sender, receiver, both ways) for each cut link, sorted. A link cut both ways comes once."""
     return sorted((a, b, (b, a) in cuts) for a, b in cuts if (b, a) not in cuts or a < b)

@@ -148,7 +148,7 @@ def prepare(
         node = replace(node, control=name, control_params=dump(driver))
     if name != "link" and (why := driver.why_not_inject(node)):
         raise Refused(why)
-    _refuse_second(state, node, fault, run, step, together)
+    _refuse_second_fault(state, node, fault, run, step, together)
     captured, answers = pod_life, {}
     if isinstance(driver, RemoteDriver):
         driver.connect()
@@ -178,9 +178,11 @@ def prepare(
         ends=time.monotonic() + seconds,
     )
     if isinstance(driver, RemoteDriver):
-        _create(state, replace(record, captured={}), lease)  # empty until its host has prepared the fault
+        _create_record_files(
+            state, replace(record, captured={}), lease
+        )  # empty until its host has prepared the fault
         return _prepare_remote(state, record, driver, together, peers, answers, lease=lease)
-    _create(state, record, lease)
+    _create_record_files(state, record, lease)
     return record
 
 
@@ -191,20 +193,22 @@ def capture(
     peers: Sequence[Node],
     others: Sequence[tuple[str, Captured]] = (),
 ) -> Captured:
-    """What the rollback of the fault needs; `others` as in `Fault.capture_beside`. Raises Refused or Unreachable."""
+    """Returns what the fault's rollback will need. `others` is as in `Fault.capture_beside`. Raises Refused or
+    Unreachable.
+    """
     captured = fault.capture_beside(driver, node, peers, others)
     if ends_node(fault.required(), driver) or any(Pause in way for way in ways_of(fault.required())):
         watchdog.refuse_users(node.name, (process["pid"] for process in captured.get("family", ())))
     if ends_node(fault.required(), driver):
         if why := captured.get("why_not_restart"):
             raise Refused(why)
-        captured |= with_manager.of(driver, captured).capture_followers(node, peers, captured)
+        captured |= with_manager.driver_for_capture(driver, captured).capture_followers(node, peers, captured)
     return captured
 
 
-def _create(state: Path, record: UndoRecord, lease: float) -> None:
+def _create_record_files(state: Path, record: UndoRecord, lease: float) -> None:
     """Writes all files that the rollback will change, with room for that: it must succeed on a full disk."""
-    if full := reserves.state_full(state):
+    if full := reserves.why_state_disk_full(state):
         raise Refused(full, "Free up disk space.")
     try:
         files.prepare_halt(state)
@@ -229,7 +233,7 @@ def _prepare_remote(
     *,
     lease: float,
 ) -> UndoRecord:
-    """Makes the remote host write its own record, and notes that in `captured`.
+    """Has the remote host write its own record, and stores its answer in `captured`.
 
     That may take longer than the lease, and the caller can't renew a record that it does not have yet.
     """
@@ -253,11 +257,11 @@ def _prepare_remote(
     return prepared
 
 
-def _refuse_second(state: Path, node: Node, fault: Fault, run: str, step: str, together: bool) -> None:
-    """Raises Refused where the node has a fault already.
+def _refuse_second_fault(state: Path, node: Node, fault: Fault, run: str, step: str, together: bool) -> None:
+    """Raises Refused if the node already has a fault.
 
-    Allowed are the other parts of the same step, what stands for the whole of the same run, and
-    with `together` all faults of the same run.
+    Allowed are the other parts of the same step, the run's standing faults, and with `together` all faults of the same
+    run.
     """
     for other in records(state):
         same_step = other.step == step and other.params != dump(fault)
@@ -279,7 +283,7 @@ def excludes(record: UndoRecord, node: Node, fault: Fault) -> bool:
 
 
 def begin_together(fault: Fault, prepared: Sequence[UndoRecord]) -> None:
-    """Does `Fault.begin_together` on the hosts of all these records at once."""
+    """Calls `Fault.begin_together` on the hosts of all prepared records at the same time."""
     if type(fault).begin_together is Fault.begin_together:
         return
     remote = [record for record in prepared if is_remote(record)]
@@ -291,7 +295,7 @@ def begin_together(fault: Fault, prepared: Sequence[UndoRecord]) -> None:
 
 
 def inject(state: Path, record: UndoRecord, seconds: float | None = None) -> UndoRecord:
-    """Injects the fault that `prepare` recorded. After an error it is healed: it may be active all the same.
+    """Injects the fault that `prepare` recorded. After an error it is rolled back, since it may be active all the same.
 
     With `seconds`, the record ends that long after the fault has taken effect, however slow the injection was.
     """
@@ -306,8 +310,8 @@ def inject(state: Path, record: UndoRecord, seconds: float | None = None) -> Und
             note = fault.inject(driver, node, record.captured, record.id, time.time() + lasts)
         active = replace(record, state="active", injected_at=time.time(), text="" if note is None else note)
         if seconds is not None:
-            spent = time.monotonic() - _duration_began(fault, began, note)
-            active = _ending_within(active, max(seconds - spent, min(seconds, LEASE)))
+            spent = time.monotonic() - _duration_start(fault, began, note)
+            active = _with_earlier_end(active, max(seconds - spent, min(seconds, LEASE)))
             would_end_early = began + lasts < time.monotonic() + remaining(active) - LEASE / 2
             if would_end_early and not why_not_extend(active):
                 fault.prolong(driver, node, record.captured, record.id, active.expires_at)
@@ -328,14 +332,15 @@ def inject(state: Path, record: UndoRecord, seconds: float | None = None) -> Und
     return active
 
 
-def _duration_began(fault: Fault, began: float, note: str | None) -> float:
-    """Returns when the duration of a fault began, whose injection is just complete. Times are monotonic seconds."""
+def _duration_start(fault: Fault, began: float, note: str | None) -> float:
+    """Returns the monotonic time from which a fault's duration counts. Call it right after the injection."""
     if fault.takes_effect_last or fault.setup:
         return time.monotonic()
     return began + (note.seconds if isinstance(note, Delayed) else 0.0)
 
 
-def _ending_within(record: UndoRecord, seconds: float) -> UndoRecord:
+def _with_earlier_end(record: UndoRecord, seconds: float) -> UndoRecord:
+    """Returns the record with an end that is at most `seconds` from now."""
     if seconds >= remaining(record):
         return record
     return replace(record, expires_at=time.time() + seconds, ends=time.monotonic() + seconds)
@@ -354,7 +359,7 @@ def shorten(state: Path, record: UndoRecord, seconds: float) -> UndoRecord:
     """Lets a fault that is prepared, but not injected yet, end in `seconds` at the latest."""
     with store.lock(state, record.id):
         if seconds < remaining(record) and not is_clean(state, record):
-            record = _ending_within(record, seconds)
+            record = _with_earlier_end(record, seconds)
             store.write(state, record)
     return record
 
@@ -381,7 +386,7 @@ def extend(state: Path, record: UndoRecord, seconds: float) -> UndoRecord:
 
 
 def why_not_extend(record: UndoRecord) -> str:
-    """Why the end of a fault cannot be moved, in words; "" where it can."""
+    """Returns why the fault's end can't be moved, or "" if it can."""
     fault, driver, _ = parts(record)
     if isinstance(driver, RemoteDriver):
         return "it runs on another host, where its end time is fixed."
@@ -389,7 +394,7 @@ def why_not_extend(record: UndoRecord) -> str:
 
 
 def renew(state: Path, record: UndoRecord, lease: float = LEASE) -> None:
-    """The heartbeat of a run: its fault is kept for `lease` more seconds."""
+    """Renews the run's lease, so that its fault is kept for `lease` more seconds."""
     store.write_lease(state, record.id, lease)
     if is_remote(record):
         _, driver, _ = parts(record)
@@ -399,7 +404,7 @@ def renew(state: Path, record: UndoRecord, lease: float = LEASE) -> None:
 def heal(
     state: Path, id: str, *, patience: float = READ_BACK_TIMEOUT, succession: Captured | None = None
 ) -> Healed | None:
-    """Heals one fault and reads back for up to `patience` seconds. Idempotent; None where it was clean already.
+    """Rolls back one fault, and waits up to `patience` seconds to see it gone. Returns None if it was clean already.
 
     Where the disk fails, the fault is healed all the same. Its record then stays, and the warden heals it again.
     On a remote host, `succession` tells whether a follower has replaced the node.
@@ -410,7 +415,7 @@ def heal(
         record = store.read(state, folder(state) / f"{id}.json")
         if record is None:
             return None
-        record = _beneath.captured_again(record)
+        record = _beneath.with_fresh_capture(record)
         with contextlib.suppress(OSError):  # the fault goes first
             # Otherwise it stays stuck or unverified during each long attempt.
             if "stay_up" not in record.captured and record.state != "unverified":
@@ -418,9 +423,11 @@ def heal(
         record.captured.pop("restarted_at", None)  # by the injection
         _doubt.note_before_rollback(state, record, succession)
         lifted = heal_and_read_back(record, patience)
-        read_back = _held_pods.after(record, revival.after(state, record, lifted, patience), patience)
+        read_back = _held_pods.wait_until_ready(
+            record, revival.after(state, record, lifted, patience), patience
+        )
         back_at = clock.now_ns()  # the wait for a manager belongs to the recovery
-        read_back = _second_leaders.after(record, read_back)
+        read_back = _second_leaders.wait_for_demotion(record, read_back)
         result = {True: "clean", False: "stuck", None: "unverified"}[read_back.gone]
         healed = replace(record, state=result, text=read_back.text, healed_at=time.time())
         with contextlib.suppress(OSError):
@@ -441,14 +448,14 @@ def heal(
 
 
 def _store_failure(state: Path, record: UndoRecord) -> None:
-    """Stores nothing if this process could not ask the host, or if a person has resolved the fault meanwhile."""
+    """Stores a record whose rollback failed, unless this process can't reach its host or a person has resolved it."""
     stored = record_of(state, record.id)
     if not (is_out_of_reach(record) or (stored and stored.state == "acknowledged")):
         store.write(state, record)
 
 
 def heal_and_wait(state: Path, id: str) -> Healed | None:
-    """As `heal`, and waits for a node that is starting."""
+    """Rolls back one fault as `heal` does, and repeats that while its node is still starting."""
     end = time.monotonic() + RETURN_TIMEOUT
     healed = heal(state, id)
     if healed:
@@ -501,7 +508,7 @@ def acknowledge(state: Path, id: str, by: str) -> UndoRecord | None:
 
 
 def heal_all(state: Path, *, run: str | None = None, expired_only: bool = False) -> list[Healed]:
-    """Heals all faults, or those of one run, in parallel; without those that were clean already."""
+    """Rolls back all faults, or those of one run, in parallel. The result omits those that were clean already."""
     chosen = [
         r.id
         for r in records(state)
@@ -512,6 +519,6 @@ def heal_all(state: Path, *, run: str | None = None, expired_only: bool = False)
 
 
 def worst_state(states: Iterable[str]) -> str:
-    """The state of a fault that was healed on several nodes: clean, unverified or stuck."""
+    """Returns the overall state of a fault on several nodes: clean, unverified or stuck."""
     different = set(states)
     return "stuck" if "stuck" in different else "clean" if different == {"clean"} else "unverified"

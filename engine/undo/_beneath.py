@@ -16,7 +16,9 @@ POLL_INTERVAL = 1.0  # seconds
 
 
 def faults_above(state: Path, id: str) -> list[str]:
-    """Returns the faults of the same run and node. They are rolled back first, since they may start the node too."""
+    """Returns the ids of the faults to roll back before record `id`, if that keeps a node on other disks: the run's other
+    faults on the node, which may start it too.
+    """
     record = record_of(state, id)
     if record is None or record.fault != own_disks.NAME:
         return []
@@ -26,7 +28,7 @@ def faults_above(state: Path, id: str) -> list[str]:
 
 @contextmanager
 def in_turn(state: Path, id: str) -> Iterator[None]:
-    """Lets the nodes on other hosts restart one at a time.
+    """Delays the rollback of a move to other disks, so that the nodes on other hosts restart one at a time.
 
     The run's host has a lock for that. A host that has lost the run waits for its `delay`, while its node works.
     """
@@ -34,7 +36,7 @@ def in_turn(state: Path, id: str) -> Iterator[None]:
     if record is None or record.fault != own_disks.NAME or not exists(state, id):
         yield
     elif is_remote(record):
-        with own_disks.turn("run", record.run):
+        with own_disks.lock_disks("run", record.run):
             yield
     else:
         with suppress(EngineError):  # the rollback says why
@@ -46,8 +48,10 @@ def in_turn(state: Path, id: str) -> Iterator[None]:
         yield
 
 
-def captured_again(record: UndoRecord) -> UndoRecord:
-    """The node may have another process and role by now. If it does not work, the earlier capture stays."""
+def with_fresh_capture(record: UndoRecord) -> UndoRecord:
+    """Returns the record with a new capture of a node on other disks, whose process and role may have changed. If the
+    node does not work, the old capture stays.
+    """
     if record.fault == own_disks.NAME and not is_remote(record):
         with suppress(EngineError):
             fault, driver, node = parts(record)

@@ -16,26 +16,29 @@ from engine.undo.store import UndoRecord, records
 
 
 def note_before_injection(state: Path, record: UndoRecord) -> None:
-    """A fault that restarts several nodes at once also holds the followers among them."""
+    """Notes in a leader's record which followers are held down, by this step or by another fault."""
     step = record.run, record.step
     for captured in _captures_of_leader(record):
         holding = [
-            other for other in records(state) if (other.run, other.step) == step or _keeps_silent(other)
+            other for other in records(state) if (other.run, other.step) == step or _silences_node(other)
         ]
         _note_held(captured, holding)
 
 
 def note_before_rollback(state: Path, record: UndoRecord, succession: Captured | None) -> None:
-    """On a remote host, `succession` is what chaosboard's own host has just learned from the followers."""
+    """Notes in a former leader's record what decides whether it may start again. On a remote host, `succession` is what
+    chaosboard's own host has just learned from the followers.
+    """
     others = [other for other in records(state) if other.id != record.id]
     _inherit_followers(record, others)
     for captured in _captures_of_leader(record):
-        _note_held(captured, [other for other in others if _keeps_silent(other)])
+        _note_held(captured, [other for other in others if _silences_node(other)])
         former_leaders.note_succession(captured, succession)
         captured["still_runs"] = captured is record.captured and _still_runs(record)
 
 
 def _captures(record: UndoRecord) -> list[Captured]:
+    """Returns what the fault has captured, and what was captured to start its node again."""
     return [captured for captured in (record.captured, record.captured.get("life")) if captured]
 
 
@@ -44,15 +47,17 @@ def _captures_of_leader(record: UndoRecord) -> list[Captured]:
 
 
 def _inherit_followers(record: UndoRecord, others: Sequence[UndoRecord]) -> None:
-    """A longer fault on the node may have begun before the node led, and must not start what a later one left down."""
+    """Copies the followers from a later fault on the same node. This fault may have begun before the node led, and must
+    not start what the later one left down.
+    """
     for other in others:
         if other.node == record.node and other.injected_at > record.injected_at and "led" in other.captured:
             for captured in _captures(record):
                 captured["led"] = other.captured["led"]
 
 
-def _keeps_silent(record: UndoRecord) -> bool:
-    return bool(faults.named(record.fault).traits & (FaultTrait.LEAVES_DOWN | FaultTrait.FREEZES))
+def _silences_node(record: UndoRecord) -> bool:
+    return bool(faults.find_fault_class(record.fault).traits & (FaultTrait.LEAVES_DOWN | FaultTrait.FREEZES))
 
 
 def _note_held(captured: Captured, holding: Sequence[UndoRecord]) -> None:
@@ -66,7 +71,7 @@ def _still_runs(record: UndoRecord) -> bool:
     # Until its disk thaws, a killed process seems to run, and reading it may block.
     may_have_ended = FaultTrait.LEAVES_DOWN | FaultTrait.STALLS_DISK
     with suppress(Exception):  # no error may prevent the rollback
-        if not (is_remote(record) or faults.named(record.fault).traits & may_have_ended):
+        if not (is_remote(record) or faults.find_fault_class(record.fault).traits & may_have_ended):
             _, driver, node = parts(record)
             return bool(driver.running(node, record.captured).gone)
     return False

@@ -16,7 +16,9 @@ POLL_INTERVAL = 0.2  # seconds
 
 
 def capture(fault: Fault, inside: Driver, node: Node) -> Captured:
-    """Returns nothing for the faults that leave the container running. Raises Refused or Unreachable."""
+    """Returns what is needed to wait for a pod that the fault ends or freezes, and else {}. Raises Refused or
+    Unreachable.
+    """
     is_crash = ends_node(fault.required(), inside)
     if not (is_crash or fault.required() is Pause):
         return {}
@@ -24,8 +26,8 @@ def capture(fault: Fault, inside: Driver, node: Node) -> Captured:
     return {KEY: own.capture(node) | {"keep_down": is_crash, "driver": {node.control: node.control_params}}}
 
 
-def after(record: UndoRecord, fault: ReadBack, patience: float) -> ReadBack:
-    """Returns what was read back of the `fault`, together with the readiness of its pod."""
+def wait_until_ready(record: UndoRecord, fault: ReadBack, patience: float) -> ReadBack:
+    """Waits until the pod is ready once the `fault` is gone, and returns what was read back."""
     if not fault.gone or not (life := record.captured.get(KEY)):
         return fault
     (driver,) = life["driver"]

@@ -32,21 +32,21 @@ EXIT_TIMEOUT = 15.0  # seconds for the processes of a run that has just ended; t
 def prune(folder: Path) -> None:
     """Deletes the other copies of the engine that no process uses, unless a fault is not rolled back."""
     with suppress(OSError):  # only root can tell what root's engine needs
-        if any(outcomes(state, []) for state in _states(folder)):
+        if any(outcomes(state, []) for state in _state_directories(folder)):
             return
-        for copy in _copies(folder):
-            if copy != ROOT and time.time() - copy.stat().st_mtime > NEW_COPY and not _users([copy]):
+        for copy in _engine_copies(folder):
+            if copy != ROOT and time.time() - copy.stat().st_mtime > NEW_COPY and not _processes_in([copy]):
                 shutil.rmtree(copy.rename(folder / f".{copy.name.lstrip('.')}"))
 
 
 def remove(folder: Path) -> dict[str, int]:
     """Deletes all that chaosboard has made in the folder, and returns the bytes by path. Raises Refused."""
-    states = _states(folder)
-    made = [*states, *_copies(folder)]
+    states = _state_directories(folder)
+    made = [*states, *_engine_copies(folder)]
     end = time.monotonic() + EXIT_TIMEOUT
     while True:
-        wardens = [one for state in states for one in marked.marked(state) if _is_warden(one)]
-        users = [one.pid for one in _users(made) if one not in wardens]
+        wardens = [one for state in states for one in marked.find_processes(state) if _is_warden(one)]
+        users = [one.pid for one in _processes_in(made) if one not in wardens]
         if faults := [outcome.fault for state in states for outcome in outcomes(state, [])]:
             raise Refused(
                 f"Not rolled back yet: {join(faults)}.",
@@ -63,7 +63,7 @@ def remove(folder: Path) -> dict[str, int]:
     marked.stop(wardens)
     links = [path.resolve() for state in states for path in state.iterdir() if path.is_symlink()]
     outside = [path for path in links if path.name.startswith("chaosboard-") and path.is_dir()]
-    sizes = {str(path): _size(path) for path in (*outside, *made)}
+    sizes = {str(path): _disk_usage(path) for path in (*outside, *made)}
     for path in sizes:
         shutil.rmtree(path)
     with suppress(OSError):  # it has files of the user
@@ -71,22 +71,23 @@ def remove(folder: Path) -> dict[str, int]:
     return sizes
 
 
-def _copies(folder: Path) -> list[Path]:
+def _engine_copies(folder: Path) -> list[Path]:
     return [path for path in folder.iterdir() if COPY.fullmatch(path.name) and not path.is_symlink()]
 
 
-def _states(folder: Path) -> list[Path]:
+def _state_directories(folder: Path) -> list[Path]:
     return list(filter(_is_remote_state, (folder / "state", folder / "root")))
 
 
 def _is_remote_state(path: Path) -> bool:
+    """Returns whether the folder is a remote engine's state directory, and not that of a user's own chaosboard."""
     if not path.is_dir() or path.is_symlink():
         return False
     names = set(os.listdir(path))
     return not names or bool(names & OF_ENGINE and not names & OF_BOARD)
 
 
-def _users(folders: list[Path]) -> list[psutil.Process]:
+def _processes_in(folders: list[Path]) -> list[psutil.Process]:
     """Returns the processes that work in one of the folders, as all parts of the engine do in their copy."""
     own = {os.getpid(), *processes.ancestors(os.getpid())}
     others = [(process, Path(cwd)) for process, cwd in processes.each_with("cwd") if process.pid not in own]
@@ -99,7 +100,7 @@ def _is_warden(process: psutil.Process) -> bool:
     return False
 
 
-def _size(folder: Path) -> int:
+def _disk_usage(folder: Path) -> int:
     return sum(path.lstat().st_blocks * 512 for path in folder.rglob("*"))
 
 

@@ -14,15 +14,17 @@ KEY = "managed_servers"  # in `captured`: the names of each server by its addres
 
 
 def capture(node: Node, peers: Sequence[Node]) -> Captured:
-    """Returns nothing on the remote end of a driver, whose peers have no kind: the run's own host waits instead."""
+    """Returns the servers' names if a manager would demote the node, and else {}. On a remote host, peers have no kind,
+    so the run's own host waits instead.
+    """
     peers = [peer for peer in peers if peer.kind == node.kind]
     if not (peers and managers.would_demote(node, peers)):
         return {}
     return {KEY: {each.own_address: drivers.addresses(each) for each in (node, *peers)}}
 
 
-def after(record: UndoRecord, started: ReadBack) -> ReadBack:
-    """Waits for the manager once the node has `started`, and adds what happened."""
+def wait_for_demotion(record: UndoRecord, started: ReadBack) -> ReadBack:
+    """Waits until the manager has made sure that the `started` node is no second leader, and adds what happened."""
     if not started.gone or started.untouched or KEY not in record.captured:
         return started
     try:

@@ -20,6 +20,7 @@ IN_PLACE = ("injecting", "active")  # states of an undo record
 
 
 def main(mark: str) -> int:
+    """Carries out the fault of undo record `mark` while its lease lasts. Returns the exit status."""
     folder = state.root()
     record = undo.record_of(folder, mark)
     if record is None:
@@ -28,19 +29,19 @@ def main(mark: str) -> int:
     if record.state not in IN_PLACE:  # this process was slow to start, and the record has lost its `captured`
         print(f"{record.line}: rolled back before it began. If this host is busy, try again later.")
         return 1
-    actor.first_to_go()
+    actor.prefer_for_oom_kill()
 
-    def alive() -> bool:
+    def is_fault_in_place() -> bool:
         current = undo.record_of(folder, mark)
         if current is None or current.state not in IN_PLACE:
             return False
         return not undo.expired(folder, current)
 
-    threading.Thread(target=_end_after, args=[mark, alive], daemon=True).start()
+    threading.Thread(target=_exit_after_lease, args=[mark, is_fault_in_place], daemon=True).start()
     _doubt.note_before_injection(folder, record)
     fault, driver, node = undo.parts(record)
     try:
-        fault.act(driver, node, record.captured, alive)
+        fault.act(driver, node, record.captured, is_fault_in_place)
     except (EngineError, OSError) as error:
         print(error, flush=True)
         return 1
@@ -55,8 +56,8 @@ def _stand_by(kind: str) -> bool:
     return bool(os.read(0, 1))
 
 
-def _end_after(mark: str, alive: Callable[[], bool]) -> None:
-    """Ends this actor also where the fault hangs: nobody else may be left to do so."""
+def _exit_after_lease(mark: str, alive: Callable[[], bool]) -> None:
+    """Ends this process soon after the lease, even if the fault hangs: nobody else may be left to do so."""
     while alive():
         time.sleep(CHECK_INTERVAL)
     time.sleep(GRACE)

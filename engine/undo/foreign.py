@@ -33,18 +33,19 @@ def require(state: Path, fault: str, kind: str) -> None:
 
 
 def _require_plug_in(state: Path, name: str, fault: str) -> None:
-    ours, lock = _origin(name), _lock(state, name)
+    """Raises Refused unless the warden has loaded the same plug-in `name` as this process."""
+    ours, lock = _origin(name), _lock_path(state, name)
     if not ours or (files.is_locked(lock) and lock.read_text() == ours):
         return
-    why = _ask(state, name)
+    why = _ask_warden_to_load(state, name)
     if not why and (theirs := lock.read_text()) != ours:
         why = f"it has loaded {theirs}, not {ours}"
     if why:
         raise Refused(f"The rollback watchdog could not roll back {fault}: {why.rstrip('.')}.", REMEDY)
 
 
-def _ask(state: Path, name: str) -> str:
-    """Why the warden cannot load the plug-in; "" once it has."""
+def _ask_warden_to_load(state: Path, name: str) -> str:
+    """Asks the warden to load the plug-in. Returns why it can't, or "" once it has."""
     question = _folder(state) / f"{uuid.uuid4().hex}.question"
     reply = question.with_suffix(".reply")
     files.write(question, name)
@@ -68,9 +69,11 @@ class Loader:
         self._locks: dict[str, IO[str] | str] = {}
 
     def questions(self) -> list[Path]:
+        """Returns the files in which runs ask for a plug-in."""
         return sorted(_folder(self.state).glob("*.question"))
 
     def answer(self) -> None:
+        """Loads each plug-in that a run asks for, and replies with "" or why that failed."""
         for question in self.questions():
             with contextlib.suppress(OSError, ValueError):  # the run gets no answer, and refuses the fault
                 name = files.read(question)
@@ -79,6 +82,7 @@ class Loader:
                     files.write(question.with_suffix(".reply"), self._load(name))
 
     def _load(self, name: str) -> str:
+        """Loads the plug-in, and holds a lock that names it. Returns why that failed, or ""."""
         if name in self._locks:
             return ""
         if why := _why_not_in_new_process(name):
@@ -86,12 +90,12 @@ class Loader:
         plugins.look_again()
         if why := _why_not_here(name):
             return why
-        self._locks[name] = files.lock(_lock(self.state, name), _origin(name), wait=True)
+        self._locks[name] = files.lock(_lock_path(self.state, name), _origin(name), wait=True)
         return ""
 
 
 def _why_not_in_new_process(name: str) -> str:
-    """Tries the import as the next warden would. One that crashes or hangs then does not take this warden with it."""
+    """Returns why a new process can't import the plug-in, or "". A crash or hang there spares this warden."""
     try:
         tried = subprocess.run(
             [sys.executable, "-m", __spec__.name, name],
@@ -108,6 +112,7 @@ def _why_not_in_new_process(name: str) -> str:
 
 
 def _why_not_here(name: str) -> str:
+    """Returns why this process can't load the fault or store, or "" if it can."""
     if name.startswith(STORE):
         return "" if _origin(name) else f"no package of {sys.prefix} has a working {name.replace('.', ' ')}"
     with contextlib.suppress(BadInput):
@@ -134,7 +139,7 @@ def _folder(state: Path) -> Path:
     return state / "plugins"
 
 
-def _lock(state: Path, name: str) -> Path:
+def _lock_path(state: Path, name: str) -> Path:
     return _folder(state) / f"{name}.lock"
 
 

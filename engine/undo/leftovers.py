@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from engine.formats.text import shown
+from engine.formats.text import display_word
 from engine.runtime.installation import ENGINE
 from engine.undo import Healed, store
 
@@ -20,11 +20,13 @@ class Outcome(NamedTuple):
     text: str
 
     def __str__(self) -> str:
-        return f"{self.fault}: {shown(self.state)}, {self.text}"
+        return f"{self.fault}: {display_word(self.state)}, {self.text}"
 
 
 def outcomes(state: Path, healed: Sequence[Healed]) -> list[Outcome]:
-    """Returns those of `healed`, and then one for each other open record. Raises OSError if they can't be listed."""
+    """Returns an outcome for each healed fault, then one for each other open record. Raises OSError if they can't be
+    listed.
+    """
     found = [Outcome(each.record.line, each.state, each.text) for each in healed]
     handled = {each.record.id for each in healed}
     for file in _record_files(state):
@@ -40,7 +42,7 @@ def outcomes(state: Path, healed: Sequence[Healed]) -> list[Outcome]:
 
 
 def _record_files(state: Path) -> list[Path]:
-    """`Path.glob` would take a folder that this user may not read for an empty one."""
+    """Lists the files of open records. `Path.glob` would take an unreadable folder for an empty one."""
     try:
         names = os.listdir(store.folder(state))
     except (FileNotFoundError, NotADirectoryError):

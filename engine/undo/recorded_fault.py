@@ -36,6 +36,9 @@ STEP_IN = "redirect in "  # begins the step of a standing record on another serv
 
 
 def heal_and_read_back(record: UndoRecord, patience: float) -> ReadBack:
+    """Rolls back the record's fault, again and again for up to `patience` seconds until it is seen gone. Errors become
+    results.
+    """
     try:
         fault, driver, node = parts(record)
         if isinstance(driver, RemoteDriver):
@@ -48,7 +51,7 @@ def heal_and_read_back(record: UndoRecord, patience: float) -> ReadBack:
             result = fault.read_back(driver, node, record.captured, record.id)
             result = former_leaders.demote_started(record.captured, node, result)
             if result.gone and "stay_up" in record.captured:
-                return _staying_up(record, result)
+                return _check_stays_up(record, result)
             if result.gone or time.monotonic() > end or former_leaders.awaits_answer(record.captured):
                 return replace(result, lifted_at=lifted_at)
             # Once may not do: a program ends at once while its old pid file still seems to be valid.
@@ -59,15 +62,17 @@ def heal_and_read_back(record: UndoRecord, patience: float) -> ReadBack:
     except BadInput as error:
         return ReadBack(None, f"can't be rolled back by this version: {error}")
     except Exception as error:
-        return ReadBack(None, _in_words(error))
+        return ReadBack(None, _describe_error(error))
 
 
 def _heal_remote(
     record: UndoRecord, fault: Fault, driver: RemoteDriver, node: Node, patience: float
 ) -> ReadBack:
-    """The host of a former leader learns from this one whether a follower was promoted, before it starts the node."""
+    """Has the remote host roll back the fault. For a former leader, it first tells that host whether a follower was
+    promoted.
+    """
     captured, end = record.captured, time.monotonic() + patience
-    if "led" not in captured or not (ends_node(fault.required(), driver) or _has_ended(driver, node)):
+    if "led" not in captured or not (ends_node(fault.required(), driver) or _has_node_ended(driver, node)):
         captured.pop("promoted", None)  # an earlier answer may no longer be true
         return driver.heal_remote(record)
     while True:
@@ -85,7 +90,7 @@ def _heal_remote(
         time.sleep(MIN_RETRY_DELAY)  # a follower may be starting
 
 
-def _has_ended(driver: RemoteDriver, node: Node) -> bool:
+def _has_node_ended(driver: RemoteDriver, node: Node) -> bool:
     with suppress(EngineError):  # no error may prevent the rollback
         return driver.why_not_running(node).startswith(Cause.NOT_RUNNING)
     return False
@@ -93,7 +98,9 @@ def _has_ended(driver: RemoteDriver, node: Node) -> bool:
 
 @contextmanager
 def hurried() -> Iterator[None]:
-    """Gives this thread the priority of the prober, which would starve it. Its children don't inherit that."""
+    """Raises this thread to the priority of the prober for the block, since that would starve it. Its children don't
+    inherit it.
+    """
     before, is_hurried = os.getpriority(os.PRIO_PROCESS, 0), False
     with suppress(OSError, AttributeError):  # only root may, and only on Linux
         if before == 0 and os.geteuid() == 0:
@@ -106,8 +113,8 @@ def hurried() -> Iterator[None]:
             os.setpriority(os.PRIO_PROCESS, 0, before)
 
 
-def _staying_up(record: UndoRecord, started: ReadBack) -> ReadBack:
-    """For a node that has exited after an earlier rollback: it must run for `stay_up` seconds now."""
+def _check_stays_up(record: UndoRecord, started: ReadBack) -> ReadBack:
+    """Checks that a node which exited after an earlier rollback now runs for `stay_up` seconds."""
     end = time.monotonic() + record.captured["stay_up"]
     while time.monotonic() < end:
         time.sleep(STAY_UP_INTERVAL)
@@ -117,7 +124,7 @@ def _staying_up(record: UndoRecord, started: ReadBack) -> ReadBack:
 
 
 def read_back(record: UndoRecord) -> ReadBack:
-    """What the system shows of the fault now; heals nothing."""
+    """Returns what the system shows of the fault now, without rolling anything back."""
     try:
         fault, driver, node = parts(record)
         if isinstance(driver, RemoteDriver):
@@ -125,7 +132,7 @@ def read_back(record: UndoRecord) -> ReadBack:
         result: ReadBack = fault.read_back(driver, node, record.captured, record.id)
         return result
     except Exception as error:
-        return ReadBack(None, _in_words(error))
+        return ReadBack(None, _describe_error(error))
 
 
 def effect(record: UndoRecord) -> Effect:
@@ -146,11 +153,13 @@ def effect(record: UndoRecord) -> Effect:
             return replace(measured, text=bypassed, enough=False, hits=None, leaked=True)
         return measured
     except Exception as error:
-        return Effect(None, _in_words(error))
+        return Effect(None, _describe_error(error))
 
 
-def _in_words(error: Exception) -> str:
-    """A defect in one fault, which may be another package's, must not stop the rollback of the others."""
+def _describe_error(error: Exception) -> str:
+    """Returns the error's text, and logs a defect. One in a fault, maybe another package's, must not stop the other
+    rollbacks.
+    """
     return str(error) if isinstance(error, EngineError | OSError) else log_defect("the fault's code", error)
 
 
@@ -172,7 +181,7 @@ def fault_class(name: str) -> type[Fault]:
 
 
 def parts(record: UndoRecord) -> tuple[Fault, Any, Node]:
-    """The fault, the driver and the node of a record.
+    """Rebuilds the fault, the driver and the node from a record.
 
     Raises BadInput where this version does not know them, and Refused where the record was sealed with a lost key.
     """
@@ -185,11 +194,11 @@ def parts(record: UndoRecord) -> tuple[Fault, Any, Node]:
     node = read_node(record.node)
     params = node.control_params if node.control == record.driver else {}
     driver = build(DRIVERS.get(record.driver), params, "driver")
-    return fault, with_manager.of(driver, record.captured), node
+    return fault, with_manager.driver_for_capture(driver, record.captured), node
 
 
 def read_node(data: NodeDocument) -> Node:
-    """A node as `Node.to_dict` wrote it, with the `kind` and the `connection` of its target beside."""
+    """Rebuilds a node from `Node.to_dict`, plus the `kind` and the `connection` of its service."""
     control, params = next(iter(data.get("driver", {}).items()), ("", {}))
     return Node(
         name=data["name"],

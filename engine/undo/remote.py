@@ -82,10 +82,10 @@ _busy: dict[str, "Future[Mapping[str, object]]"] = {}
 
 
 def answer(state: Path, message: Message) -> Mapping[str, object]:
-    """The answer of this host to a message; errors are answers too."""
+    """Handles one message from the run's host, and returns the answer. An error is an answer too."""
     try:
         if message.get("patient"):
-            return _begin_slow(state, message)
+            return _answer_in_background(state, message)
         return _DO[message["do"]](state, message)
     except EngineError as error:
         return to_answer(error)
@@ -94,7 +94,8 @@ def answer(state: Path, message: Message) -> Mapping[str, object]:
         return to_answer(EngineError(f"{what}.", f"See {state / LOG} on that host."))
 
 
-def _begin_slow(state: Path, message: Message) -> Mapping[str, object]:
+def _answer_in_background(state: Path, message: Message) -> Mapping[str, object]:
+    """Handles the message in a thread, and answers "busy" if that takes long."""
     id, pool = uuid.uuid4().hex, ThreadPoolExecutor(1)
     _busy[id] = pool.submit(answer, state, {**message, "patient": False})
     pool.shutdown(wait=False)
@@ -102,17 +103,18 @@ def _begin_slow(state: Path, message: Message) -> Mapping[str, object]:
 
 
 def _await(state: Path, message: Message) -> Mapping[str, object]:
+    """Returns the answer to a slow message, or "busy" again after BUSY_AFTER seconds."""
     if (work := _busy.get(message["id"])) is None:
         raise Unreachable(f"The engine on {os.uname().nodename} was restarted before it could answer.")
     return _busy.pop(message["id"]).result() if wait([work], BUSY_AFTER).done else {"busy": message["id"]}
 
 
-def _hello(state: Path, message: Message) -> RemoteAnswer:
+def _describe_engine(state: Path, message: Message) -> RemoteAnswer:
     return {"python": sys.version.split()[0], "host": os.uname().nodename, "messages": sorted(_DO)}
 
 
-def _refusal(state: Path, message: Message) -> RemoteAnswer:
-    node = _node(message)
+def _why_not_inject(state: Path, message: Message) -> RemoteAnswer:
+    node = _node_of(message)
     driver = control(node)
     why = driver.why_not_inject(node) if driver else "The node has no driver on its host."
     if cause_of(why) is Cause.OTHER_USER:  # the sender knows the remedy
@@ -123,8 +125,8 @@ def _refusal(state: Path, message: Message) -> RemoteAnswer:
 
 
 def _rehearse(state: Path, message: Message) -> RemoteAnswer:
-    """Raises what `_prepare` would raise, as far as that is known before a run."""
-    node, peers = _node(message), _peers(message)
+    """Raises what preparing the fault would raise, as far as that is known before a run."""
+    node, peers = _node_of(message), _peers_of(message)
     ((name, params),) = message["fault"].items()
     fault: Any = build(fault_class(name), params, "fault")
     _, driver = driver_for(node, fault.required())
@@ -139,67 +141,68 @@ def _rehearse(state: Path, message: Message) -> RemoteAnswer:
 
 def _locate(state: Path, message: Message) -> RemoteAnswer:
     with host_snapshot.taken():
-        return {"location": dict(locating.locate(_node(message)))}
+        return {"location": dict(locating.locate(_node_of(message)))}
 
 
-def _victim(state: Path, message: Message) -> RemoteAnswer:
-    node = _node(message)
+def _describe_victim(state: Path, message: Message) -> RemoteAnswer:
+    node = _node_of(message)
     driver = control(node)
     return {"what": driver.victim(node) if driver else ""}
 
 
-def _footprint(state: Path, message: Message) -> RemoteAnswer:
-    node = _node(message)
+def _read_footprint(state: Path, message: Message) -> RemoteAnswer:
+    node = _node_of(message)
     with host_snapshot.taken():
         return {"footprint": (control(node) or Driver()).footprint(node).to_dict()}
 
 
 def _why_empty(state: Path, message: Message) -> RemoteAnswer:
     with host_snapshot.taken():
-        return {"why": next_start.why_empty(_node(message))}
+        return {"why": next_start.why_empty(_node_of(message))}
 
 
-def _runs(state: Path, message: Message) -> RemoteAnswer:
-    node = _node(message)
+def _why_not_running(state: Path, message: Message) -> RemoteAnswer:
+    node = _node_of(message)
     return {"why": (control(node) or Driver()).why_not_running(node)}
 
 
-def _exits(state: Path, message: Message) -> RemoteAnswer:
-    return {"watch": exit_watch.serve(message["id"], _node(message), last=message.get("last", False))}
+def _report_exits(state: Path, message: Message) -> RemoteAnswer:
+    return {"watch": exit_watch.serve(message["id"], _node_of(message), last=message.get("last", False))}
 
 
-def _counters(state: Path, message: Message) -> RemoteAnswer:
-    return {"counters": resources.serve(_node(message))}
+def _read_resource_counters(state: Path, message: Message) -> RemoteAnswer:
+    return {"counters": resources.serve(_node_of(message))}
 
 
-def _calls(state: Path, message: Message) -> RemoteAnswer:
+def _list_container_calls(state: Path, message: Message) -> RemoteAnswer:
     return {"calls": container_calls.calls(message["containers"])}
 
 
-def _stacks(state: Path, message: Message) -> RemoteAnswer:
+def _dump_stacks(state: Path, message: Message) -> RemoteAnswer:
     from engine.collectors.stacks import sampling  # only agents are asked, and have its libraries
 
-    return {"stacks": sampling.Sampler().dump(_node(message))}
+    return {"stacks": sampling.Sampler().dump(_node_of(message))}
 
 
-def _ready(state: Path, message: Message) -> RemoteAnswer:
-    node = _node(message)
+def _prepare_node(state: Path, message: Message) -> RemoteAnswer:
+    node = _node_of(message)
     driver = control(node)
     return {"started": driver is not None and driver.prepare(node)}
 
 
-def _release(state: Path, message: Message) -> RemoteAnswer:
-    node = _node(message)
+def _release_node(state: Path, message: Message) -> RemoteAnswer:
+    node = _node_of(message)
     if driver := control(node):
         driver.release(node)
     return {}
 
 
-def _disks(state: Path, message: Message) -> RemoteAnswer:
-    return {"directories": survey.directories(_node(message), **message["order"])}
+def _list_data_directories(state: Path, message: Message) -> RemoteAnswer:
+    return {"directories": survey.find_data_directories(_node_of(message), **message["order"])}
 
 
 def _prepare(state: Path, message: Message) -> RemoteAnswer:
+    """Writes the fault's undo record on this host, and makes sure that a warden watches it."""
     record = message["record"]
     try:
         cls = fault_class(record["fault"])
@@ -217,18 +220,19 @@ def _prepare(state: Path, message: Message) -> RemoteAnswer:
         record["step"],
         record["fault"],
         fault,
-        _node(message),
+        _node_of(message),
         record["seconds"],
         id=record["id"],
         together=record.get("together", False),
-        peers=_peers(message),
+        peers=_peers_of(message),
         lease=LEASE,
     )
     electors = prepared.captured.get("packets", {}).get("electors")
     return {"electors": electors} if electors else {}
 
 
-def _copy(state: Path, message: Message) -> RemoteAnswer:
+def _copy_record(state: Path, message: Message) -> RemoteAnswer:
+    """Returns a copy of the undo record for the sender to keep, only from within a container."""
     record = undo.record_of(state, message["id"])
     if (
         record is None or files.CONTAINER not in os.environ
@@ -237,14 +241,16 @@ def _copy(state: Path, message: Message) -> RemoteAnswer:
     return {"copy": asdict(record)}
 
 
-def _record(state: Path, message: Message) -> undo.UndoRecord | None:
-    """The record that the message is about; written again from its copy where an earlier container had it."""
+def _find_record(state: Path, message: Message) -> undo.UndoRecord | None:
+    """Returns the record that the message is about. If an earlier container had it, it is restored from the message's
+    copy.
+    """
     if not undo.record_of(state, message["id"]) and (copy := message.get("copy")):
         store.write(state, undo.UndoRecord(**copy))
     return undo.record_of(state, message["id"])
 
 
-def _begin(state: Path, message: Message) -> RemoteAnswer:
+def _begin_together(state: Path, message: Message) -> RemoteAnswer:
     with store.lock(state, message["id"]):  # after the rollback, nothing would undo it
         record = undo.record_of(state, message["id"])
         if record is None or record.state != "injecting":
@@ -254,6 +260,7 @@ def _begin(state: Path, message: Message) -> RemoteAnswer:
 
 
 def _inject(state: Path, message: Message) -> RemoteAnswer:
+    """Injects the prepared fault. The answer to a "timed" message has the fault's note and delay."""
     record = undo.record_of(state, message["id"])
     if record is None or undo.is_clean(state, record):
         raise EngineError("Rollback data missing, so no fault was injected.")
@@ -268,7 +275,7 @@ def _inject(state: Path, message: Message) -> RemoteAnswer:
     return answer
 
 
-def _renew(state: Path, message: Message) -> RemoteAnswer:
+def _renew_lease(state: Path, message: Message) -> RemoteAnswer:
     record = undo.record_of(state, message["id"])
     if record is not None and not undo.is_clean(state, record):
         undo.renew(state, record, LEASE)
@@ -276,8 +283,9 @@ def _renew(state: Path, message: Message) -> RemoteAnswer:
     return {}
 
 
-def _look(state: Path, message: Message) -> RemoteAnswer:
-    record = _record(state, message)
+def _read_back(state: Path, message: Message) -> RemoteAnswer:
+    """Answers whether the fault is gone, without rolling it back."""
+    record = _find_record(state, message)
     if record is None:
         return {"gone": True, "text": "nothing was done on its host"}
     if undo.is_clean(state, record):  # and what was captured for it is forgotten
@@ -289,31 +297,33 @@ def _look(state: Path, message: Message) -> RemoteAnswer:
     return answer
 
 
-def _effect(state: Path, message: Message) -> RemoteAnswer:
-    record = _record(state, message)
+def _measure_effect(state: Path, message: Message) -> RemoteAnswer:
+    record = _find_record(state, message)
     if record is None or undo.is_clean(state, record):
         return {"effect": asdict(Effect(False, "rolled back on its host"))}
     return {"effect": asdict(undo.effect(record))}
 
 
-def _trace(state: Path, message: Message) -> RemoteAnswer:
-    """The aim is a part of the fault, and ends with it."""
+def _trace_calls(state: Path, message: Message) -> RemoteAnswer:
+    """Returns the node's traced calls, with this host's clock. Tracing is a part of the fault, and ends with it."""
     record, exchanges = undo.record_of(state, message["id"]), []
     if record is not None and not undo.is_clean(state, record):
         _, driver, node = undo.parts(record)
         with suppress(EngineError):  # a node that is down makes no calls
             exchanges = driver.trace_calls(node, record.captured["calls"], record.id, message["order"])
-    return {"exchanges": exchanges, "clock": _clock(), "now": now_ns()}
+    return {"exchanges": exchanges, "clock": _clock_identity(), "now": now_ns()}
 
 
-def _clock() -> str:
-    """Containers share the clock of their kernel, unless a time namespace shifts it."""
+def _clock_identity() -> str:
+    """Returns a text that is equal where monotonic clocks are. Containers share their kernel's, unless a time namespace
+    shifts it.
+    """
     sources = Path("/proc/sys/kernel/random/boot_id"), Path("/proc/self/timens_offsets")
     return " ".join(file.read_text() for file in sources if file.exists()) or os.uname().nodename
 
 
-def _signal(state: Path, message: Message) -> RemoteAnswer:
-    node = _node(message)
+def _signal_pod(state: Path, message: Message) -> RemoteAnswer:
+    node = _node_of(message)
     if not isinstance(driver := control(node), Crash):  # nothing would start it again
         raise EngineError(f"Can't signal {node.name}: it is not a pod.")
     driver.crash(message["signal"])
@@ -321,10 +331,11 @@ def _signal(state: Path, message: Message) -> RemoteAnswer:
 
 
 def _heal(state: Path, message: Message) -> RemoteAnswer:
+    """Rolls back the fault on this host, and answers whether it is gone."""
     succession = None
     if "promoted" in message:
         succession = {"promoted": message["promoted"], "doubt": message.get("doubt", "")}
-    healed = undo.heal(state, message["id"], succession=succession) if _record(state, message) else None
+    healed = undo.heal(state, message["id"], succession=succession) if _find_record(state, message) else None
     record = undo.record_of(state, message["id"])
     if record is None:
         return {
@@ -343,46 +354,46 @@ def _heal(state: Path, message: Message) -> RemoteAnswer:
 
 
 _DO: dict[str, Callable[[Path, Message], Mapping[str, object]]] = {
-    "hello": _hello,
-    "refusal": _refusal,
+    "hello": _describe_engine,
+    "refusal": _why_not_inject,
     "locate": _locate,
-    "victim": _victim,
-    "footprint": _footprint,
+    "victim": _describe_victim,
+    "footprint": _read_footprint,
     "next-start": _why_empty,
-    "runs": _runs,
-    "exits": _exits,
-    "resources": _counters,
-    "calls": _calls,
-    "stacks": _stacks,
-    "ready": _ready,
-    "release": _release,
+    "runs": _why_not_running,
+    "exits": _report_exits,
+    "resources": _read_resource_counters,
+    "calls": _list_container_calls,
+    "stacks": _dump_stacks,
+    "ready": _prepare_node,
+    "release": _release_node,
     "rehearse": _rehearse,
-    "disks": _disks,
+    "disks": _list_data_directories,
     "prepare": _prepare,
-    "copy": _copy,
-    "begin": _begin,
+    "copy": _copy_record,
+    "begin": _begin_together,
     "inject": _inject,
-    "renew": _renew,
-    "look": _look,
-    "effect": _effect,
-    "trace": _trace,
-    "signal": _signal,
+    "renew": _renew_lease,
+    "look": _read_back,
+    "effect": _measure_effect,
+    "trace": _trace_calls,
+    "signal": _signal_pod,
     "heal": _heal,
     "await": _await,
 }
 
 
-def _node(message: Message) -> Node:
+def _node_of(message: Message) -> Node:
     # its passwords are sealed for the sender's host
     return replace(undo.read_node({**message["node"], "connection": None}), _answers=message.get("answers"))
 
 
-def _peers(message: Message) -> list[Node]:
+def _peers_of(message: Message) -> list[Node]:
     return [undo.read_node(peer) for peer in message.get("peers", [])]
 
 
 def begin(state: Path) -> None:
-    """Starts a warden if faults were left behind, as by a host that went down during a run: heal first."""
+    """Prepares this host, and starts a warden if faults were left behind, as after a crash during a run."""
     state.mkdir(parents=True, exist_ok=True, mode=0o700)
     if sys.platform == "linux":
         hierarchies.mount_whole()

@@ -15,7 +15,7 @@ from engine.undo.store import UndoRecord, records
 
 
 def capture(node: Node, peers: Sequence[Node]) -> Captured:
-    """What `after` needs beside that which the fault has captured; nothing where the node does not run."""
+    """Returns what is needed to start the node again if the fault ends it, or {} if it does not run."""
     with contextlib.suppress(EngineError):
         if isinstance(own := control(node), Revive):
             life = own.capture_life(node)
@@ -24,7 +24,7 @@ def capture(node: Node, peers: Sequence[Node]) -> Captured:
 
 
 def after(state: Path, record: UndoRecord, fault: ReadBack, patience: float) -> ReadBack:
-    """What was read back of the `fault`, together with its node, which is started as after a stop if it has ended."""
+    """Starts the node again if it has ended under the `fault` that is now gone. Returns what was read back of both."""
     if not fault.gone or "life" not in record.captured:
         return fault
     (driver,) = record.node["driver"]

@@ -62,18 +62,18 @@ def folder(state: Path) -> Path:
 
 
 def records(state: Path) -> list[UndoRecord]:
-    """All faults that are not known to be clean."""
+    """Returns the records of all faults that are not known to be clean."""
     return [r for path in sorted(folder(state).glob("*.json")) if (r := read(state, path))]
 
 
 def record_of(state: Path, id: str) -> UndoRecord | None:
-    """The record, whether its fault is clean or not."""
+    """Returns the record with this id, whether its fault is clean or not."""
     name = f"{id}.json"
     return read(state, folder(state) / name) or read(state, folder(state) / "done" / name)
 
 
 def read(state: Path, path: Path) -> UndoRecord | None:
-    """None also where the file is damaged: that must not stop the rollback of the others."""
+    """Reads a record, or returns None if it is missing or damaged: that must not stop the other rollbacks."""
     with contextlib.suppress(ValueError, TypeError, KeyError):
         if data := files.read(path):
             return UndoRecord(**{**data, "captured": credentials.reveal_data(state, data["captured"])})
@@ -100,22 +100,22 @@ def forget(state: Path, id: str) -> None:
 
 
 def recent(state: Path, count: int) -> list[UndoRecord]:
-    """The faults that were healed last and read back as clean, the newest first."""
-    paths = sorted((folder(state) / "done").glob("*.json"), key=_changed, reverse=True)
+    """Returns the last `count` records that were closed, the newest first."""
+    paths = sorted((folder(state) / "done").glob("*.json"), key=_modified_at, reverse=True)
     return [r for path in paths[:count] if (r := read(state, path))]
 
 
 def prune(state: Path) -> None:
     """Deletes the records of faults that were healed more than RETENTION ago; the events of their runs stay."""
     for path in (*(folder(state) / "done").glob("*.json"), *folder(state).glob(".*.json.*")):
-        if _changed(path) < time.time() - RETENTION:
+        if _modified_at(path) < time.time() - RETENTION:
             path.unlink(missing_ok=True)
     for path in (state / REMEMBERED).glob("*"):
-        if _changed(path) < time.time() - REMEMBERED_RETENTION:
+        if _modified_at(path) < time.time() - REMEMBERED_RETENTION:
             path.unlink(missing_ok=True)
 
 
-def _changed(path: Path) -> float:
+def _modified_at(path: Path) -> float:
     try:
         return path.stat().st_mtime
     except FileNotFoundError:
@@ -137,7 +137,7 @@ def write_lease(state: Path, id: str, lease: float = LEASE, *, room: int = 0) ->
 
 
 def lease_of(state: Path, record: UndoRecord) -> float:
-    """The monotonic seconds until which the run of this record is taken to be alive; 0 where unknown."""
+    """Returns the monotonic time until which the record's run counts as alive, or 0 if that is unknown."""
     try:
         lease = float((folder(state) / f"{record.id}.lease").read_text())
     except (OSError, ValueError):
@@ -146,12 +146,12 @@ def lease_of(state: Path, record: UndoRecord) -> float:
 
 
 def remaining(record: UndoRecord) -> float:
-    """Seconds until the fault's own end; negative after it."""
+    """Returns the seconds until the fault's planned end, or a negative number after it."""
     return record.expires_at - time.time() if record.ends is None else record.ends - time.monotonic()
 
 
 def expired(state: Path, record: UndoRecord) -> bool:
-    """Whether the record's end has passed, or its lease has. A lease from before a reboot has."""
+    """Returns whether the fault's end or its lease has passed. A lease from before a reboot counts as passed."""
     left = lease_of(state, record) - time.monotonic()
     return remaining(record) <= 0 or not 0 < left <= LONGEST_LEASE
 

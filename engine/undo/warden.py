@@ -42,7 +42,7 @@ RESTING_SWEEP_INTERVAL = (
 
 
 def ensure(state: Path) -> None:
-    """Returns when a warden watches `state`; starts one where there is none, or a frozen one. Raises EngineError."""
+    """Makes sure that a warden watches `state`: starts one if there is none, or only a frozen one. Raises EngineError."""
     if watching(state) and not end_frozen(state):
         return
     start_part("engine.undo.warden", "warden", state)
@@ -57,14 +57,16 @@ def ensure(state: Path) -> None:
 
 
 def watching(state: Path) -> bool:
-    """Whether a warden holds the lock of `state`."""
+    """Returns whether a warden is running for the state directory."""
     return files.is_locked(state / "warden.lock")
 
 
 def end_frozen(state: Path) -> bool:
-    """Kills the warden of `state` if it is stopped (SIGSTOP), since it keeps others from watching; whether it did."""
+    """Kills the warden of `state` if it is stopped (SIGSTOP), since it keeps others from watching. Returns whether it
+    did.
+    """
     with contextlib.suppress(OSError), open(state / "warden.lock") as file:
-        frozen = [pid for pid in locks.holders(file) if locks.stopped(pid)]
+        frozen = [pid for pid in locks.holders(file) if locks.is_stopped(pid)]
         for pid in frozen:
             os.kill(pid, signal.SIGKILL)
         return bool(frozen)
@@ -72,7 +74,7 @@ def end_frozen(state: Path) -> bool:
 
 
 def main(state: Path, *, stay: bool = False) -> int:
-    """Watches until SIGTERM, or, without `stay`, until there was nothing to watch for IDLE_TIMEOUT.
+    """Rolls back expired faults until SIGTERM. Without `stay`, it also ends after IDLE_TIMEOUT without any fault.
 
     While another warden watches, this one waits to take its place; without `stay` it ends.
     """
@@ -103,7 +105,7 @@ def main(state: Path, *, stay: bool = False) -> int:
             time.sleep(IDLE_POLL_INTERVAL)
             continue
         healings = {record.id: healings[record.id] for record in records if record.id in healings}
-        halted = bool(records) and files.halted(state) is not None
+        halted = bool(records) and files.current_halt(state) is not None
         for record in records:
             if due(state, record, healings, halted):  # in the pool: a stuck fault must not delay the others
                 before = healings.get(record.id)
@@ -120,7 +122,7 @@ def main(state: Path, *, stay: bool = False) -> int:
         sweep_interval = RESTING_SWEEP_INTERVAL if resting or records else SWEEP_INTERVAL
         if time.monotonic() - swept_at > sweep_interval and (sweep is None or sweep.done()):
             swept_at = time.monotonic()
-            sweep = pool.submit(_sweep, sweeper)
+            sweep = pool.submit(_remove_orphaned_rules, sweeper)
         if resting and not stay:
             break
         interval = min(max(POLL_INTERVAL, len(records) / RECORDS_PER_SECOND), IDLE_POLL_INTERVAL)
@@ -130,7 +132,7 @@ def main(state: Path, *, stay: bool = False) -> int:
     return 0
 
 
-def _sweep(sweeper: Sweeper) -> None:
+def _remove_orphaned_rules(sweeper: Sweeper) -> None:
     try:
         for mark in sweeper.sweep():
             say(f"the rules of {mark}: they had no record, their time was over; removed")
@@ -139,7 +141,7 @@ def _sweep(sweeper: Sweeper) -> None:
 
 
 def _take_lock(state: Path, stay: bool, ending: list[int]) -> IO[str] | None:
-    """The lock; None where another warden holds it, and `stay` does not make this one wait."""
+    """Takes the warden's lock. Returns None if another warden holds it, unless `stay` makes this one wait."""
     end = time.monotonic() + LOCK_TIMEOUT
     while not ending and (stay or time.monotonic() < end):
         lock = files.lock(state / "warden.lock", "warden")
@@ -177,6 +179,7 @@ def due(state: Path, record: undo.UndoRecord, healings: dict[str, Healing], halt
 
 
 def heal(state: Path, record: undo.UndoRecord) -> None:
+    """Rolls back an expired fault, and logs the result or the error."""
     try:
         healed = undo.heal(state, record.id)
     except Exception as error:  # the other faults must be healed all the same, and this one is tried again

@@ -32,11 +32,11 @@ class Diagnosis(Reason):
         return diagnosis
 
     def within(self, before: str = "", after: str = "") -> "Diagnosis":
-        """The same diagnosis in a longer text."""
+        """Returns the same diagnosis with text added before and after it."""
         return Diagnosis(f"{before}{self}{after}", self.field, cause=self.cause)
 
     def quoting(self, words: str) -> "Diagnosis":
-        """The same diagnosis behind the server's own words."""
+        """Returns the same diagnosis in parentheses after the server's own `words`."""
         return Diagnosis(f"{words} ({self})", self.field, self.summary, cause=self.cause) if words else self
 
 
@@ -74,12 +74,12 @@ _KNOWN = (
 
 
 def diagnosis(text: str) -> Diagnosis:
-    """The text as a diagnosis; a plain text names no field."""
+    """Returns the text as a `Diagnosis`. One made from a plain text names no field."""
     return text if isinstance(text, Diagnosis) else Diagnosis(text)
 
 
 def field_of(problem: str) -> str:
-    """The field of a service's connection that fixes the problem, also for a text that was stored; "" if none does."""
+    """Returns the field of a service's connection that fixes the problem, or "". It also works on a stored text."""
     return diagnosis(problem).field or next((known.field for known in _KNOWN if known in problem), "")
 
 
@@ -104,7 +104,7 @@ class Lost(WireError):
 
 
 def reason(error: BaseException) -> str:
-    """An operating system error in words: `connection refused`, not `[Errno 111] Connect call failed`."""
+    """Puts an operating system error in words: `connection refused`, not `[Errno 111] Connect call failed`."""
     if isinstance(error, ssl.SSLError):
         return _tls_reason(error)
     if isinstance(error, ConnectionRefusedError):
@@ -118,7 +118,7 @@ def reason(error: BaseException) -> str:
 
 
 def root(error: BaseException) -> BaseException:
-    """The error of the operating system or of TLS behind one of httpx."""
+    """Returns the first error in the chain of causes, such as the system's or TLS's behind one of httpx."""
     seen = {id(error)}  # `raise … from` can close a circle
     while (cause := error.__cause__ or error.__context__) and id(cause) not in seen:
         seen.add(id(error := cause))
@@ -142,5 +142,5 @@ def _tls_reason(error: ssl.SSLError) -> str:
 
 
 def without_arguments(error: Exception) -> str:
-    """An error of Redis without the arguments that it repeats of an unknown command: one may be a password."""
+    """Returns a Redis error without the arguments that it repeats of an unknown command: one may be a password."""
     return str(error).partition(", with args beginning with")[0]

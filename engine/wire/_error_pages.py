@@ -17,11 +17,13 @@ _TELLS_OF_FAILURE = re.compile(
 
 
 def message(page: str) -> str:
-    """A title counts only if it names the error, or if the page has nothing else: most name just the site."""
+    """Returns the error message of an HTML page. A title counts only if it names the error or is all there is: most name
+    just the site.
+    """
     blocks = [
         (tag.lower(), attributes, text)
         for tag, attributes, inner in _BLOCK.findall(_UNSEEN.sub("", page))
-        if (text := _as_text(inner)) and not _HIDDEN.search(attributes)
+        if (text := _strip_tags(inner)) and not _HIDDEN.search(attributes)
     ]
     titles = [text for tag, _, text in blocks if tag == "title"]
     body = [block for block in blocks if block[2] not in titles]
@@ -36,5 +38,5 @@ def message(page: str) -> str:
     return next(iter(choices), "")
 
 
-def _as_text(inner: str) -> str:
+def _strip_tags(inner: str) -> str:
     return html.unescape(re.sub(r"<[^<>]*>", "", re.sub(r"(?i)<br\b", " <", inner))).strip()

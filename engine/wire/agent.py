@@ -26,11 +26,12 @@ def has_board() -> bool:
 
 
 def present() -> set[str]:
-    """The names of the agents that run; none without a board."""
+    """Returns the names of the running agents. Without a dashboard, there are none."""
     return _present()
 
 
 def post(host: str, message: Mapping[str, object], seconds: float) -> Any:
+    """Sends a message to the agent of `host`, and waits up to `seconds` for its answer. Raises Unreachable."""
     if _post is None:
         raise Unreachable(
             f"The agent of {host} can only be used from the dashboard.",

@@ -50,9 +50,9 @@ class Cookies:
 
         With `any_domain`, a cookie for a foreign domain goes back to `host`: a node rarely has its public name.
         """
-        request = _request(host, path, tls=True)
+        request = _jar_request(host, path, tls=True)
         for line in lines:
-            if plain := _plain(line.decode(errors="surrogateescape"), host, any_domain):
+            if plain := _normalize_set_cookie(line.decode(errors="surrogateescape"), host, any_domain):
                 for cookie in self._jar.make_cookies(cast(HTTPResponse, _SetCookie(plain)), request):
                     others = [(c.path, c.name) for c in self._jar if c.domain == cookie.domain]
                     if len(others) < MAX_COOKIES or (cookie.path, cookie.name) in others:
@@ -60,14 +60,14 @@ class Cookies:
                 self._forget_headers()
 
     def header(self, host: str, path: str, *, tls: bool) -> str:
-        """The value of the header Cookie; "" without any. As in curl and browsers, loopback counts as secure."""
+        """Returns the Cookie header for a request, or "". As in curl and browsers, loopback counts as secure."""
         if time.time() >= self._next_expiry:
             self._jar.clear_expired_cookies()
             self._forget_headers()
         inside = f"{path}/"
         key = (host, tls, *[(path.startswith(one), inside.startswith(f"{one}/")) for one in self._paths])
         if key not in self._headers:
-            request = _request(host, path, tls=tls or bool(_LOOPBACK.fullmatch(host)))
+            request = _jar_request(host, path, tls=tls or bool(_LOOPBACK.fullmatch(host)))
             self._jar.add_cookie_header(request)
             self._headers[key] = request.get_header("Cookie", "")
         return self._headers[key]
@@ -85,18 +85,19 @@ class Cookies:
         return cookies
 
     def _forget_headers(self) -> None:
+        """Clears the cached Cookie headers after the jar has changed."""
         self._headers.clear()
         self._paths = list({cookie.path for cookie in self._jar})
         self._next_expiry = min((cookie.expires or math.inf for cookie in self._jar), default=math.inf)
 
 
-def _request(host: str, path: str, *, tls: bool) -> Request:
-    """An IPv6 address becomes a plain name, which is all that the jar needs."""
+def _jar_request(host: str, path: str, *, tls: bool) -> Request:
+    """Builds the request that the cookie jar expects. An IPv6 address becomes a plain name, which is enough there."""
     return Request(f"{'https' if tls else 'http'}://{host.replace(':', '-')}{path}")
 
 
-def _plain(line: str, host: str, any_domain: bool) -> str:
-    """Returns the line without what the jar reads by older standards, or "" if browsers ignore the cookie."""
+def _normalize_set_cookie(line: str, host: str, any_domain: bool) -> str:
+    """Returns a Set-Cookie line without what the jar would read by older standards, or "" if browsers ignore the cookie."""
     pair, *rest = line.split(";")
     name, equals, _ = pair.partition("=")
     if not name.strip() or not equals or len(pair) > MAX_COOKIE or _CONTROL.search(pair):
@@ -114,15 +115,15 @@ def _plain(line: str, host: str, any_domain: bool) -> str:
         given.pop("path", None)
     if not re.fullmatch(r"-?[0-9]{1,18}", given.get("max-age", "")):
         given.pop("max-age", None)
-        if (expires := _date(given.get("expires", ""))) is not None:
+        if (expires := _parse_expires(given.get("expires", ""))) is not None:
             given["max-age"] = str(max(0, int(expires) - int(time.time())))
     known = ("domain", "path", "max-age")
     attributes = [f"{key}={given[key]}" for key in known if key in given]
     return "; ".join([pair, *attributes, *(["secure"] if "secure" in given else [])])
 
 
-def _date(text: str) -> float | None:
-    """Returns the time in an attribute Expires. The jar itself would read the year 70 as 2070."""
+def _parse_expires(text: str) -> float | None:
+    """Returns an Expires attribute in epoch seconds, or None. The jar itself would read the year 70 as 2070."""
     parts: dict[str, str] = {}
     for word in re.findall("[0-9a-z:]+", text.lower()):
         for name, pattern in _PARTS_OF_DATE.items():

@@ -41,7 +41,7 @@ async def dial(
 async def open_connection(
     host: str, port: int, tls: ssl.SSLContext | None = None
 ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """As `dial`, for streams."""
+    """Connects as `dial` does, and returns a stream reader and writer."""
     loop = asyncio.get_running_loop()
     reader = asyncio.StreamReader(loop=loop)
     transport, protocol = await dial(lambda: asyncio.StreamReaderProtocol(reader, loop=loop), host, port, tls)

@@ -14,7 +14,7 @@ _STATUS = re.compile(r"([1-5])xx|([1-5]\d\d)(?:-([1-5]\d\d))?", re.IGNORECASE)
 
 
 def statuses(texts: Iterable[str]) -> frozenset[int]:
-    """The statuses that `texts` name, as in 200, 3xx and 500-599; raises ValueError."""
+    """Parses texts such as 200, 3xx and 500-599 into a set of statuses. Raises ValueError."""
     named: set[int] = set()
     for text in texts:
         if not (match := _STATUS.fullmatch(text)):
@@ -30,7 +30,7 @@ def statuses(texts: Iterable[str]) -> frozenset[int]:
 
 
 def condition(text: str) -> ParsedResult | None:
-    """The JMESPath expression `text`, None without one; raises ValueError."""
+    """Compiles a JMESPath expression, or returns None for an empty text. Raises ValueError."""
     try:
         return jmespath.compile(text) if text else None
     except JMESPathError:
@@ -41,7 +41,7 @@ def condition(text: str) -> ParsedResult | None:
 
 
 def why_not(text: str, expression: ParsedResult, body: bytes, *, quotable: bool = True) -> str:
-    """Why the answer `body` does not fulfil the condition; "" if it does."""
+    """Returns why the JSON `body` does not fulfill the condition, or "" if it does."""
     try:
         answer = orjson.loads(body)
     except orjson.JSONDecodeError:

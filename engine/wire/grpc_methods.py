@@ -16,20 +16,20 @@ _ALSO_WRITES = re.compile(r"[a-z](Or|And)[A-Z]")  # GetOrCreate
 
 
 def path_of(method: str) -> str:
-    """Returns `/shop.Cart/Add` for that, `shop.Cart/Add` and `shop.Cart.Add`, and "" for any other text."""
+    """Returns a method's path: `/shop.Cart/Add` also for `shop.Cart/Add` and `shop.Cart.Add`, and "" if it is no method."""
     path = "/" + (method.removeprefix("/") if "/" in method else "/".join(method.rsplit(".", 1)))
     return path if PATH.fullmatch(path) else ""
 
 
 def writes(path: str) -> bool:
-    """Whether it may write. That includes a name without a known verb, such as `Nearby`."""
-    method = _method(path)
+    """Returns whether the gRPC method may write. That includes a name without a known verb, such as `Nearby`."""
+    method = _camel_case_method(path)
     return not _READS.match(method) or bool(_ALSO_WRITES.search(method))
 
 
 def surely_writes(path: str) -> bool:
-    return bool(_WRITES.match(_method(path)))
+    return bool(_WRITES.match(_camel_case_method(path)))
 
 
-def _method(path: str) -> str:
+def _camel_case_method(path: str) -> str:
     return "".join(word[:1].upper() + word[1:] for word in path.rpartition("/")[2].split("_"))

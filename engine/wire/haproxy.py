@@ -18,7 +18,7 @@ async def answers_by_server(where: str, login: str = "", tls: ssl.SSLContext | N
 
     `where` is the URL of the statistics page, or the path of the admin socket; `login` is `user:password`. Raises WireError.
     """
-    text = await (_of_page(where, login, tls) if "://" in where else _of_socket(where))
+    text = await (_read_stats_page(where, login, tls) if "://" in where else _read_stats_socket(where))
     _, begin, table = text.partition("# pxname,")
     if not begin:
         raise Lost(f"{where} has no statistics of HAProxy")
@@ -31,7 +31,7 @@ async def answers_by_server(where: str, login: str = "", tls: ssl.SSLContext | N
     return dict(counts)
 
 
-async def _of_page(url: str, login: str, tls: ssl.SSLContext | None) -> str:
+async def _read_stats_page(url: str, login: str, tls: ssl.SSLContext | None) -> str:
     parts = urlsplit(url)
     path = f"{parts.path or '/'}?{parts.query}".removesuffix("?").removesuffix(";csv") + ";csv"
     headers = {"Authorization": f"Basic {base64.b64encode(login.encode()).decode()}"} if login else {}
@@ -45,7 +45,7 @@ async def _of_page(url: str, login: str, tls: ssl.SSLContext | None) -> str:
     return answer.body.decode(errors="replace")
 
 
-async def _of_socket(path: str) -> str:
+async def _read_stats_socket(path: str) -> str:
     reader, writer = await admin_sockets.connect(path)
     try:
         writer.write(b"show stat\n")

@@ -49,7 +49,7 @@ class _Exchange:
 def encode(
     method: str, host: str, path: str, body: bytes = b"", headers: Mapping[str, str] | None = None
 ) -> bytes:
-    """A request as bytes, which can be sent any number of times."""
+    """Encodes an HTTP/1.1 request as bytes, which can be sent any number of times."""
     lines = [f"{method} {ascii_path(path) or '/'} HTTP/1.1"]
     lines += [f"{name}: {value}" for name, value in with_usual_headers(host, headers or {}).items()]
     if body or method in ("POST", "PUT", "PATCH"):
@@ -66,7 +66,9 @@ def with_usual_headers(host: str, headers: Mapping[str, str]) -> dict[str, str]:
 
 
 def is_canceled() -> bool:
-    """Whether the current task is to end. After NotSent, a caller that would go on must ask: see `Http.exchange`."""
+    """Returns whether the current task is canceled. Check it after NotSent, which `Http.exchange` raises in place of
+    CancelledError.
+    """
     task = asyncio.current_task()
     return bool(task and task.cancelling())
 
@@ -108,7 +110,7 @@ class _Connection(asyncio.Protocol):
         try:
             response = exchange.reader.feed(data)
         except Lost as error:
-            self._give_up(error)
+            self._fail_exchange(error)
             return
         if response:
             self._finish(exchange, response)
@@ -116,6 +118,7 @@ class _Connection(asyncio.Protocol):
             self._abort()  # the rest of a canceled request's body may never end
 
     def _finish(self, exchange: _Exchange, response: Response) -> None:
+        """Delivers the response, and returns the connection to the pool or closes it."""
         self.pool.has_kept |= bool(self.answered_ns)
         self.exchange, self.answered_ns = None, now_ns()
         if not exchange.done.done():
@@ -126,7 +129,7 @@ class _Connection(asyncio.Protocol):
         else:
             self._abort()
 
-    def _give_up(self, error: Lost) -> None:
+    def _fail_exchange(self, error: Lost) -> None:
         exchange, self.exchange = self.exchange, None
         if exchange and not exchange.done.done():
             exchange.done.set_exception(error)
@@ -138,7 +141,9 @@ class _Connection(asyncio.Protocol):
             self.transport.abort()
 
     def eof_received(self) -> None:
-        """The server's FIN acknowledges all that has reached it. Linux tells how many bytes it left out."""
+        """Notes whether the server closed before the request reached it. Its FIN acknowledges all that did, and Linux
+        counts the rest.
+        """
         if self.exchange and self.transport and (socket := self.transport.get_extra_info("socket")):
             with suppress(OSError, ValueError):
                 left = int.from_bytes(fcntl.ioctl(socket.fileno(), termios.TIOCOUTQ, bytes(4)), sys.byteorder)
@@ -154,7 +159,7 @@ class _Connection(asyncio.Protocol):
             except Lost as lost:
                 meanwhile = ClosedMeanwhile(*lost.args)
                 meanwhile.is_unread = self._is_unread
-                self._give_up(meanwhile if self.answered_ns and not exchange.reader.began else lost)
+                self._fail_exchange(meanwhile if self.answered_ns and not exchange.reader.began else lost)
         self.pool.lost(self)
 
 
@@ -185,7 +190,7 @@ class Http(Closing):
         return await self.exchange(encode(method, host, path, body, headers), head=method == "HEAD")
 
     async def exchange(self, data: bytes, *, head: bool = False, skim: Skim | None = None) -> Response:
-        """The answer to an encoded request. Raises WireError.
+        """Sends an encoded request, and returns the response. Raises WireError.
 
         If it is canceled before the request was sent, it raises NotSent instead of CancelledError.
         """
@@ -195,13 +200,13 @@ class Http(Closing):
         else:
             self._queue.append(exchange)
             self._drop_stale()
-            self._pump()
+            self._open_connections()
         try:
             return await exchange.done
         except asyncio.CancelledError:
             if exchange.sent_ns or self._closed:
                 raise
-            raise self._unsent(exchange) from None
+            raise self._withdraw_unsent(exchange) from None
 
     async def browse(
         self, data: bytes, *, is_calm: bool, head: bool = False, skim: Skim | None = None
@@ -244,7 +249,8 @@ class Http(Closing):
             if transport := self._idle.pop().transport:
                 transport.abort()
 
-    def _unsent(self, exchange: _Exchange) -> WireError:
+    def _withdraw_unsent(self, exchange: _Exchange) -> WireError:
+        """Takes a canceled request out of the queue, and returns the error that says why it was never sent."""
         if exchange in self._queue:
             self._queue.remove(exchange)
         if not self._opening:
@@ -257,7 +263,7 @@ class Http(Closing):
         self._busy[connection] = exchange
         connection.send(exchange)
 
-    def _pump(self) -> None:
+    def _open_connections(self) -> None:
         """Opens a connection for each waiting request, up to `connections`."""
         if self._closed:
             return
@@ -268,22 +274,23 @@ class Http(Closing):
             opening = dial(lambda: _Connection(self), self.host, self.port, self.tls, self.server_name)
             task = loop.create_task(opening)
             self._opening[task] = None
-            task.add_done_callback(self._opened)
+            task.add_done_callback(self._on_dial_done)
 
-    def _opened(self, task: "asyncio.Task[tuple[asyncio.Transport, _Connection]]") -> None:
+    def _on_dial_done(self, task: "asyncio.Task[tuple[asyncio.Transport, _Connection]]") -> None:
+        """Puts a new connection to use. If connecting failed, so does the oldest waiting request."""
         del self._opening[task]
         error = None if task.cancelled() else task.exception()
         if task.cancelled():
-            self._pump()
+            self._open_connections()
         elif error:
-            if waiting := self._next():
+            if waiting := self._pop_waiting():
                 waiting.done.set_exception(NotConnected(reason(error)))
-            self._pump()
+            self._open_connections()
         else:
             self.free(task.result()[1])
 
-    def _next(self) -> _Exchange | None:
-        """The oldest waiting request that was not canceled."""
+    def _pop_waiting(self) -> _Exchange | None:
+        """Takes the oldest request that was not canceled from the queue."""
         while self._queue:
             exchange = self._queue.popleft()
             if not exchange.done.done():
@@ -295,7 +302,7 @@ class Http(Closing):
         self._busy.pop(connection, None)
         if self._closed and connection.transport:
             connection.transport.abort()
-        elif waiting := self._next():
+        elif waiting := self._pop_waiting():
             self._send(connection, waiting)
         elif not connection.closed:
             self._idle.append(connection)
@@ -306,13 +313,15 @@ class Http(Closing):
             self._idle.remove(connection)
 
     def lost(self, connection: _Connection) -> None:
+        """Removes a closed connection from the pool. If the server closed it right after its first answer, reuse ends."""
         if not self.has_kept and connection in self._idle and now_ns() < connection.answered_ns + EARLY_NS:
             self._stop_reuse()
         self._busy.pop(connection, None)
         self.forget(connection)
-        self._pump()
+        self._open_connections()
 
     def _drop_stale(self) -> None:
+        """Closes the connections whose canceled requests have been unanswered for too long."""
         limit = now_ns() - (STALE_NS if len(self._busy) < self.connections else FULL_STALE_NS)
         for connection, exchange in list(takewhile(lambda busy: busy[1].sent_ns < limit, self._busy.items())):
             if connection.exchange and exchange.done.done() and connection.transport:

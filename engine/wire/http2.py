@@ -17,14 +17,14 @@ class Http2:
     def __init__(self, host: str, port: int, keep: bytes, tls: ssl.SSLContext | None) -> None:
         self._host, self._port, self._keep, self._tls = host, port, keep, tls
         self._answered = False
-        self._current = self._transport()
+        self._current = self._new_transport()
         self._requests: Counter[httpx.AsyncHTTPTransport] = Counter()  # the open ones of each
 
-    def _transport(self) -> httpx.AsyncHTTPTransport:
+    def _new_transport(self) -> httpx.AsyncHTTPTransport:
         return httpx.AsyncHTTPTransport(http1=False, http2=True, verify=self._tls or False, trust_env=False)
 
     async def request(self, method: str, path: str, headers: Mapping[str, str], skim: Skim) -> Response:
-        """`headers` include Host. Raises WireError."""
+        """Sends a request, and returns the response. `headers` must include Host. Raises WireError."""
         try:
             await reach.resolve(self._host, self._port)
         except OSError as error:
@@ -37,7 +37,7 @@ class Http2:
                 (name.encode(), value.encode(errors="surrogateescape")) for name, value in headers.items()
             ]
             request = httpx.Request(method, url, headers=sent, extensions={"target": path.encode()})
-            return await self._read(transport, await transport.handle_async_request(request), skim)
+            return await self._read_response(transport, await transport.handle_async_request(request), skim)
         except httpx.ConnectError as error:
             raise NotConnected(reason(root(error))) from None
         except (httpx.RemoteProtocolError, httpx.ReadError) as error:
@@ -50,7 +50,7 @@ class Http2:
                 del self._requests[transport]
                 await transport.aclose()
 
-    async def _read(
+    async def _read_response(
         self, transport: httpx.AsyncHTTPTransport, answer: httpx.Response, skim: Skim
     ) -> Response:
         self._answered = True
@@ -71,7 +71,9 @@ class Http2:
             return body.end()
         finally:
             if not answer.is_closed and transport is self._current:
-                self._current = self._transport()  # httpx can't reset a stream, so its connection must end
+                self._current = (
+                    self._new_transport()
+                )  # httpx can't reset a stream, so its connection must end
             await answer.aclose()
 
     async def close(self) -> None:

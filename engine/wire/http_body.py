@@ -83,7 +83,7 @@ class Body:
         self._data += data
 
     def start(self) -> Response | None:
-        """The response so far, where a check need not wait for the rest. Raises Lost."""
+        """Returns the response so far if a check need not wait for the rest, and else None. Raises Lost."""
         size, skim = len(self._data), self._skim
         if skim is None:
             if size > MAX_BODY:
@@ -100,7 +100,7 @@ class Body:
         return self._response if decided else None
 
     def end(self) -> Response:
-        """The response, after its last byte. Raises Lost."""
+        """Returns the complete response after its last byte. Raises Lost."""
         response, skim = self._response, self._skim
         response.whole = self._unpack()
         if skim is None:
@@ -111,7 +111,7 @@ class Body:
         return response
 
     def _unpack(self) -> bool:
-        """Sets the body of the response. Returns whether it is within the limit."""
+        """Decompresses what has arrived into the response's body. Returns whether it is within the limit."""
         limit = MAX_BODY if self._skim is None else MAX_SEARCHED if self._skim.enough else MAX_SKIMMED
         body, whole = bytes(self._data), len(self._data) <= limit
         if self._codings and body:
@@ -122,5 +122,5 @@ class Body:
 
 
 def words(values: list[bytes]) -> list[bytes]:
-    """The entries of a header that is a list, in lower case."""
+    """Splits a comma-separated header into its entries, in lower case."""
     return [word.strip() for word in b",".join(values).lower().split(b",")]

@@ -16,7 +16,7 @@ _IN_PAGE = re.compile(
 
 
 def unpack(body: bytes, codings: Sequence[bytes], limit: int) -> tuple[bytes, bool]:
-    """The body without its `codings`, up to about `limit` bytes, and whether that is all. Raises Lost.
+    """Decompresses the body up to about `limit` bytes. Returns that, and whether it is all. Raises Lost.
 
     The start of a packed body gives the start of its content. Unknown codings are ignored, as browsers do.
     """
@@ -33,18 +33,18 @@ def unpack(body: bytes, codings: Sequence[bytes], limit: int) -> tuple[bytes, bo
     return body, whole
 
 
-def _gzip(packed: bytes, limit: int) -> bytes:
+def _unpack_gzip(packed: bytes, limit: int) -> bytes:
     return zlib.decompressobj(32 + zlib.MAX_WBITS).decompress(packed, limit)
 
 
-def _deflate(packed: bytes, limit: int) -> bytes:
+def _unpack_deflate(packed: bytes, limit: int) -> bytes:
     try:
         return zlib.decompressobj().decompress(packed, limit)
     except zlib.error:  # some servers leave out the header of zlib
         return zlib.decompressobj(-zlib.MAX_WBITS).decompress(packed, limit)
 
 
-def _brotli(packed: bytes, limit: int) -> bytes:
+def _unpack_brotli(packed: bytes, limit: int) -> bytes:
     import brotli
 
     try:
@@ -53,7 +53,7 @@ def _brotli(packed: bytes, limit: int) -> bytes:
         raise ValueError from error
 
 
-def _zstd(packed: bytes, limit: int) -> bytes:
+def _unpack_zstd(packed: bytes, limit: int) -> bytes:
     from backports import zstd
 
     content = bytearray()
@@ -68,11 +68,11 @@ def _zstd(packed: bytes, limit: int) -> bytes:
 
 
 _UNPACKERS: dict[bytes, Callable[[bytes, int], bytes]] = {
-    b"gzip": _gzip,
-    b"x-gzip": _gzip,
-    b"deflate": _deflate,
-    b"br": _brotli,
-    b"zstd": _zstd,
+    b"gzip": _unpack_gzip,
+    b"x-gzip": _unpack_gzip,
+    b"deflate": _unpack_deflate,
+    b"br": _unpack_brotli,
+    b"zstd": _unpack_zstd,
 }
 
 

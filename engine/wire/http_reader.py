@@ -56,7 +56,7 @@ class Reader:
         return self._body is not None
 
     def feed(self, data: bytes) -> Response | None:
-        """The response, once enough of it has arrived. Raises Lost."""
+        """Parses more bytes, and returns the response once enough of it has arrived. Raises Lost."""
         if self._buffer:
             data, self._buffer = self._buffer + data, b""
         while (body := self._body) is None:
@@ -78,7 +78,7 @@ class Reader:
         return body.end()
 
     def close(self) -> Response:
-        """The response that ends with its connection. Raises Lost."""
+        """Returns the response after the server has closed the connection. Raises Lost if it is incomplete."""
         if self._body is None and self._skim and self._buffer.endswith(b"\n"):
             self._read_head(self._buffer[:-1])  # a check needs no empty line after the headers
         self.reusable = False
@@ -90,17 +90,17 @@ class Reader:
 
     def _wait_for_head(self, data: bytes) -> None:
         if len(data) >= 5 and data[:5].upper() != b"HTTP/":
-            raise _not_http(data)
+            raise _not_http_error(data)
         if len(data) >= self._room:
             raise Lost("the headers of the response are too large")
         self._buffer = data
 
     def _read_head(self, head: bytes) -> None:
-        """Begins the body, unless the response is an interim one."""
+        """Parses the status line and headers, and begins the body, unless the response is an interim one."""
         line = _STATUS.match(head)
         if line is None:
-            raise _not_http(head)
-        status, headers = int(line[2]), self._headers(head)
+            raise _not_http_error(head)
+        status, headers = int(line[2]), self._parse_headers(head)
         if status < 200 and status != 101:
             return
         options = words(values) if (values := headers.get(b"connection")) else ()
@@ -113,27 +113,27 @@ class Reader:
             self._chunked = b"chunked" in codings
             if packed := [coding for coding in codings if coding not in (b"chunked", b"identity")]:
                 headers[b"content-encoding"] = [*headers.get(b"content-encoding", ()), *packed]
-            self._left = None if self._chunked else _length(headers)
+            self._left = None if self._chunked else _content_length(headers)
         else:
-            self._left = _length(headers)
+            self._left = _content_length(headers)
         self._body = Body(status, headers, self._left, self._keep, self._skim, head)
 
-    def _headers(self, head: bytes) -> dict[bytes, list[bytes]]:
+    def _parse_headers(self, head: bytes) -> dict[bytes, list[bytes]]:
         if 0 in head:
-            raise _unreadable("a header contains a null byte")
+            raise _unreadable_error("a header contains a null byte")
         if _INDENT.search(head):
             head = _FOLD.sub(b" ", head)
         headers: dict[bytes, list[bytes]] = {}
         for line in head.split(b"\n")[1:]:
             name, colon, value = line.partition(b":")
             if not colon:
-                raise _unreadable("a header has no colon")
+                raise _unreadable_error("a header has no colon")
             if (name := name.lower()) in _READ or name == self._keep:
                 headers.setdefault(name, []).append(value.strip())
         return headers
 
     def _read_plain(self, body: Body, data: bytes) -> bytes | None:
-        """What follows the body; None while the body goes on."""
+        """Adds the data to a body without chunks. Returns what follows the body, or None while it goes on."""
         left = self._left
         if left is not None and len(data) >= left:
             body.add(data[:left])
@@ -144,7 +144,9 @@ class Reader:
         return None
 
     def _read_chunks(self, body: Body, data: bytes) -> bytes | None:
-        """As `_read_plain`. `_left` is 0 before the line break that ends a chunk."""
+        """Adds chunked data to the body. Returns what follows the body, or None while it goes on. `_left` is 0 before the
+        line break that ends a chunk.
+        """
         at = 0
         while at < len(data):
             if self._left:
@@ -155,7 +157,7 @@ class Reader:
             end = data.find(b"\n", at)
             if end < 0:
                 if len(data) - at > MAX_HEAD:
-                    raise _unreadable("a chunk has no size")
+                    raise _unreadable_error("a chunk has no size")
                 self._buffer = data[at:]
                 break
             line, at = data[at:end], end + 1
@@ -164,29 +166,29 @@ class Reader:
                     return data[at:]
             elif self._left == 0:
                 if line.strip():
-                    raise _unreadable("a chunk is longer than its size")
+                    raise _unreadable_error("a chunk is longer than its size")
                 self._left = None
             elif size := _CHUNK_SIZE.match(line):
                 self._left = int(size[0], 16)
                 self._in_trailer = not self._left
             else:
-                raise _unreadable("a chunk has no size")
+                raise _unreadable_error("a chunk has no size")
         return None
 
 
-def _length(headers: Headers) -> int | None:
-    """Of several lengths the last one counts. One that no file has counts as none."""
+def _content_length(headers: Headers) -> int | None:
+    """Returns the last Content-Length, or None if there is none or it is impossibly large."""
     length = None
     for value in headers.get(b"content-length", ()):
         number = _LENGTH.match(value)
         if number is None:
-            raise _unreadable("Content-Length is not a number")
+            raise _unreadable_error("Content-Length is not a number")
         length = int(number[1]) if len(number[1]) < 19 else None
     return length
 
 
-def _other_protocol(data: bytes) -> str:
-    """What to do about a server that does not speak HTTP/1.1; "" for an unknown protocol."""
+def _advice_for_protocol(data: bytes) -> str:
+    """Returns advice if the server answers in TLS or HTTP/2, and "" for an unknown protocol."""
     if data[:2] == b"\x15\x03":  # a TLS alert
         return WANTS_TLS
     if data[3:5] == b"\x04\x00":  # HTTP/2's SETTINGS
@@ -194,9 +196,11 @@ def _other_protocol(data: bytes) -> str:
     return ""
 
 
-def _not_http(data: bytes) -> Lost:
-    return Lost(advice) if (advice := _other_protocol(data)) else _unreadable("it has no status line")
+def _not_http_error(data: bytes) -> Lost:
+    return (
+        Lost(advice) if (advice := _advice_for_protocol(data)) else _unreadable_error("it has no status line")
+    )
 
 
-def _unreadable(why: str) -> Lost:
+def _unreadable_error(why: str) -> Lost:
     return Lost(Reason(f"not an HTTP response: {why}", Cause.OTHER_PROTOCOL))

@@ -10,7 +10,9 @@ MAX_LINE = 1 << 20  # bytes
 
 
 def call(path: Path, message: Mapping[str, object], timeout: float) -> Any:
-    """The answer within `timeout` seconds; None if the process ended first. Raises OSError or ValueError."""
+    """Sends a message to the unix socket, and returns the answer, or None if the process ended first. Raises OSError or
+    ValueError, also after `timeout` seconds.
+    """
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
         connection.settimeout(timeout)
         connection.connect(str(path))

@@ -19,6 +19,8 @@ def use(why_not: Callable[[str], str] | None) -> None:
 
 
 def require(host: str, message: str) -> None:
-    """Raises Refused. The hosts of a run are checked once, before it starts."""
+    """Raises Refused if the dashboard forbids SSH to the host. Rollbacks always pass, and a run's hosts are checked once,
+    before it starts.
+    """
     if _why_not and message not in OF_ROLLBACK and not in_run.is_running() and (why := _why_not(host)):
         raise Refused(f"{why}.")

@@ -17,7 +17,7 @@ def ascii_host(host: str) -> str:
 
 
 def ascii_authority(authority: str) -> str:
-    """As `ascii_host`, for a host that may have a port."""
+    """Returns the ASCII form of a host name that may have a port."""
     host, colon, port = authority.partition(":")
     return ascii_host(host) + colon + port
 

@@ -18,7 +18,7 @@ async def ask(
     tls: ssl.SSLContext | None = None,
     greeting: bytes = b"",
 ) -> bytes:
-    """The answer to `request`, read until it is `enough` or the server closes the connection.
+    """Sends `request` on a new connection, and reads the answer until it is `enough` or the server closes.
 
     With a `greeting`, TLS begins after the server's first line, which must begin so.
     Raises NotConnected; and Lost if the connection breaks before the first byte, or the answer is too large.
@@ -29,14 +29,14 @@ async def ask(
         raise NotConnected(reason(error)) from None
     try:
         if greeting and tls:
-            await _greet(reader, writer, greeting, tls, host)
+            await _start_tls_after_greeting(reader, writer, greeting, tls, host)
         writer.write(request)
-        return await _read(reader, enough)
+        return await _read_answer(reader, enough)
     finally:
         writer.transport.abort()
 
 
-async def _greet(
+async def _start_tls_after_greeting(
     reader: asyncio.StreamReader,
     writer: asyncio.StreamWriter,
     greeting: bytes,
@@ -52,7 +52,7 @@ async def _greet(
         raise NotConnected(reason(error)) from None
 
 
-async def _read(reader: asyncio.StreamReader, enough: Callable[[bytes], bool]) -> bytes:
+async def _read_answer(reader: asyncio.StreamReader, enough: Callable[[bytes], bool]) -> bytes:
     data = b""
     while not enough(data):
         try:

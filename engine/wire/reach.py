@@ -46,7 +46,7 @@ class Forbidden(OSError):
 
 
 async def resolve(host: str, port: int, kind: int = socket.SOCK_STREAM) -> list[Record]:
-    """The addresses of `host`. Raises Forbidden if one of them may not be reached, OSError if there is none."""
+    """Looks up the addresses of `host`. Raises Forbidden if one may not be reached, and OSError if there is none."""
     if host.endswith(NOWHERE):
         raise socket.gaierror(socket.EAI_NONAME, "not running, or not on a network")
     try:
@@ -65,6 +65,7 @@ def permit(host: str, port: int) -> None:
 
 
 def permitted(records: Sequence[Record]) -> list[Record]:
+    """Returns the records of getaddrinfo, or raises Forbidden if one of them may not be reached."""
     for _, _, _, _, address in records:
         check(address[0], address[1])
     return list(records)
@@ -72,10 +73,10 @@ def permitted(records: Sequence[Record]) -> list[Record]:
 
 def check(ip: str, port: int) -> None:
     """Raises Forbidden for an IP address, with its port, that may not be reached."""
-    address = _plain(ip)
+    address = _unwrap_address(ip)
     if any(address in network for network in METADATA):
         what = "a link-local or metadata address"
-    elif any(port == own_port and _same_host(address, own) for own, own_port in _own_services()):
+    elif any(port == own_port and _is_address_of(address, own) for own, own_port in _own_services()):
         what = "chaosboard's own database or Redis"
     else:
         return
@@ -83,8 +84,8 @@ def check(ip: str, port: int) -> None:
         raise Forbidden(f"[{ip}]:{port}" if ":" in ip else f"{ip}:{port}", what)
 
 
-def _plain(ip: str) -> Address:
-    """The address, or the IPv4 address within it."""
+def _unwrap_address(ip: str) -> Address:
+    """Parses the address. For an IPv6 address that embeds an IPv4 one, it returns that."""
     address = ipaddress.ip_address(ip.partition("%")[0])
     if isinstance(address, ipaddress.IPv6Address):
         if address in _EMBEDDED:
@@ -94,13 +95,14 @@ def _plain(ip: str) -> Address:
 
 
 def _own_services() -> Iterable[tuple[str, int]]:
+    """Yields the host and port of chaosboard's own Redis and database."""
     for name, usual in OWN.items():
         if url := os.environ.get(name):
-            yield from _parts(url, usual)
+            yield from _host_and_port(url, usual)
 
 
 @lru_cache(maxsize=8)
-def _parts(url: str, usual: int) -> tuple[tuple[str, int], ...]:
+def _host_and_port(url: str, usual: int) -> tuple[tuple[str, int], ...]:
     try:
         parts = urlsplit(url)
         return ((parts.hostname, parts.port or usual),) if parts.hostname else ()
@@ -108,16 +110,15 @@ def _parts(url: str, usual: int) -> tuple[tuple[str, int], ...]:
         return ()
 
 
-def _same_host(address: Address, host: str) -> bool:
+def _is_address_of(address: Address, host: str) -> bool:
     try:
-        others = {_plain(str(record[4][0])) for record in socket.getaddrinfo(host, None)}
+        others = {_unwrap_address(str(record[4][0])) for record in socket.getaddrinfo(host, None)}
     except OSError:
         return False
-    return address in others or (_is_here(address) and any(map(_is_here, others)))
+    return address in others or (_is_local_address(address) and any(map(_is_local_address, others)))
 
 
-def _is_here(address: Address) -> bool:
-    """Whether it is an address of this machine."""
+def _is_local_address(address: Address) -> bool:
     if address.is_loopback or address.is_unspecified:
         return True
     interfaces = [entry for entries in psutil.net_if_addrs().values() for entry in entries]
@@ -125,6 +126,7 @@ def _is_here(address: Address) -> bool:
 
 
 def _is_allowed(address: Address, port: int) -> bool:
+    """Returns whether CHAOSBOARD_REACH allows the address, by its network or with its port."""
     for text in filter(None, map(str.strip, os.environ.get(ALLOWED, "").split(","))):
         if text in (f"{address}:{port}", f"[{address}]:{port}"):
             return True

@@ -23,7 +23,8 @@ class ErrorStatus(Lost):
 
 
 def ask(method: str, url: str, *, patience: float = 0.0, **request: Any) -> bytes:
-    """What the service answers. `request`: as httpx takes it. Raises WireError, without the URL, which may hold secrets.
+    """Sends an HTTP request with httpx's arguments, and returns the body. Raises WireError, without the URL, which may
+    hold secrets.
 
     `patience` replaces TIMEOUT once the service is connected.
     """
@@ -83,7 +84,7 @@ class _Transport(httpx.HTTPTransport):
     def handle_request(self, request: httpx.Request) -> httpx.Response:
         url = request.url
         if url.scheme in self._proxies and not urllib.request.proxy_bypass(url.host):
-            _refuse_known(url)
+            _refuse_forbidden(url)
             return self._proxies[url.scheme].handle_request(request)
         try:
             port = url.port or {"http": 80, "https": 443}[url.scheme]
@@ -105,8 +106,10 @@ class _Transport(httpx.HTTPTransport):
         raise NotConnected("no address")
 
 
-def _refuse_known(url: httpx.URL) -> None:
-    """Raises NotConnected for an address that may not be reached. Often only the proxy can look names up."""
+def _refuse_forbidden(url: httpx.URL) -> None:
+    """Raises NotConnected if the URL's host has a forbidden address. An unknown name passes: often only the proxy can
+    look it up.
+    """
     try:
         records = socket.getaddrinfo(url.host, url.port or 443, type=socket.SOCK_STREAM)
     except OSError:

@@ -24,7 +24,9 @@ def without_secrets(path: str) -> str:
 
 
 def excerpt(text: str, sent: Mapping[str, str], secrets: Iterable[str] = ()) -> str:
-    """The start of the text on one line. `sent` are the request's headers, which a server may repeat."""
+    """Returns the start of the text on one line, without secrets. `sent` are the request's headers, which a server may
+    repeat.
+    """
     logins = (
         value.rpartition(" ")[2]
         for name, value in sent.items()
@@ -38,7 +40,7 @@ def excerpt(text: str, sent: Mapping[str, str], secrets: Iterable[str] = ()) -> 
 
 
 def error_of(body: bytes, sent: Mapping[str, str], secrets: Iterable[str] = ()) -> str:
-    """The message of a JSON error or of a page, or else the start of the text."""
+    """Returns the masked message of a JSON error or an HTML page, or else the start of the body."""
     text = body[:MAX_READ].decode(errors="replace")
     try:
         text = message_in(orjson.loads(text)) or text

@@ -59,7 +59,7 @@ class Workload(ABC):
 
     @property
     def chooses_nodes(self) -> bool:
-        """Whether its clients turn to particular nodes, and so not to an entry address."""
+        """Returns whether its clients turn to particular nodes, and so not to an entry address."""
         return self.placement != "failover" or self.read_from != "leader"
 
     @property
@@ -68,49 +68,50 @@ class Workload(ABC):
 
     @abstractmethod
     def action(self) -> str:
-        """A verb phrase for its clients: `add elements to a set`."""
+        """Returns a verb phrase for what its clients do, such as `add elements to a set`."""
 
     @abstractmethod
     def calls(self, dice: Random) -> Iterator[Call]:
-        """An endless sequence of calls, which the clients share."""
+        """Yields an endless sequence of calls, which the clients share."""
 
     def script(self, client: int) -> Script | None:
-        """Endless calls for one client that depend on its earlier answers. None if it takes those of `calls`."""
+        """Returns one client's endless calls, if they depend on its answers. With None it uses `calls`."""
         return None
 
     def with_redelivery(self) -> "Workload":
-        """This workload on a service that may deliver a message twice, and out of order."""
+        """Returns this workload for a service that may deliver a message twice, and out of order."""
         return self
 
     def final_calls(self) -> list[Call]:
-        """Reads after all other calls have ended. Each is repeated until it is answered."""
+        """Returns the reads to make after all other calls. Each is repeated until it is answered."""
         return []
 
     def is_write(self, call: Call) -> bool:
         return call.f not in ("read", "get", "dequeue", "drain")
 
     def read_of(self, write: Call) -> Call | None:
-        """A call whose answer shows the acknowledged `write`; None where the workload has none."""
+        """Returns a call whose answer shows the acknowledged `write`, or None if there is none."""
         return next((call for call in self.final_calls() if call.key == write.key), None)
 
     def shows(self, write: Call, answer: Any) -> bool:
-        """Whether the answer to `read_of(write)` has what was written. No other client is at work meanwhile."""
+        """Returns whether the answer to `read_of(write)` has what was written. No other client is active."""
         return answer is not None
 
     def objects(self) -> tuple[str, ...]:
-        """The keys of the objects; empty where they are not known in advance."""
+        """Returns the keys of the objects, or nothing if they are not known in advance."""
         return ()
 
     def initial_values(self) -> dict[str, int]:
-        """The first value of each object."""
+        """Returns the first value of each object."""
         return {}
 
     def line(self) -> str:
+        """Describes the workload in one line: its clients, what they do, and their rate."""
         where = "" if self.read_from == "leader" else ", reading from replicas"
         return f"{count(self.clients, 'client')} {self.action()}, {units.show(self.rate, 'rate')}{where}"
 
     def data_spec(self, prefix: str) -> DataSpec:
-        """`prefix` keeps the data of this run apart from all other data."""
+        """Describes the workload's data. `prefix` keeps that of this run apart from all other data."""
         return DataSpec(
             self.keeps,
             prefix,
@@ -122,16 +123,16 @@ class Workload(ABC):
         )
 
     def lost_writes(self, history: "History") -> "list[Op]":
-        """The writes that `counts` calls lost; empty where they are not known one by one."""
+        """Returns the writes that `counts` calls lost, or none if they are not known one by one."""
         return []
 
     def overwritten(self, history: "History") -> int:
-        """How many acknowledged writes the last reads can't show, since later writes replaced them."""
+        """Counts the acknowledged writes that the last reads can't show, since later ones replaced them."""
         return 0
 
     @abstractmethod
     def counts(self, history: "History") -> Counts:
-        """The numbers of attempted, acknowledged, failed, unknown, read_back and lost changes; None where unknown."""
+        """Counts the attempted, acknowledged, failed, unknown, read_back and lost changes; None if unknown."""
 
 
 REGISTRY: Registry[Workload] = Registry(__name__, Workload, "workload", family="workloads")  # type: ignore[type-abstract]  # the family's base

@@ -28,7 +28,7 @@ class Keyed(Workload):
         return tuple(f"k{n}" for n in range(self.keys))
 
     def chooser(self, dice: Random) -> Callable[[], str]:
-        """A function that gives the key of the next operation."""
+        """Returns a function that picks the key of the next operation, uniformly or by Zipf's law."""
         names = self.objects()
         if self.spread == "uniform":
             return lambda: names[int(dice.random() * len(names))]

@@ -33,6 +33,7 @@ class Transactions(Workload):
         return f"make transactions on {count(self.keys, 'object')}"
 
     def calls(self, dice: Random) -> Iterator[Call]:
+        """Yields random transactions, and replaces each key once it was written `writes_a_key` times."""
         active = list(range(self.keys))
         new_keys = itertools.count(self.keys)
         written: dict[int, int] = {}  # writes by key
@@ -54,13 +55,14 @@ class Transactions(Workload):
         return any(f == self.WRITE for f, _, _ in call.value)
 
     def read_of(self, write: Call) -> Call:
-        return Call("txn", [["r", self._last_written(write)[1], None]])
+        return Call("txn", [["r", self._last_write_step(write)[1], None]])
 
     def shows(self, write: Call, answer: Any) -> bool:
+        """Returns whether the answer has the last value that the transaction `write` wrote."""
         ((_, _, read),) = answer
-        return self._last_written(write)[2] in (read if isinstance(read, list) else [read])
+        return self._last_write_step(write)[2] in (read if isinstance(read, list) else [read])
 
-    def _last_written(self, write: Call) -> list[Any]:
+    def _last_write_step(self, write: Call) -> list[Any]:
         step: list[Any] = next(step for step in reversed(write.value) if step[0] == self.WRITE)
         return step
 

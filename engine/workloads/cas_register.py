@@ -28,7 +28,7 @@ class CasRegister(Keyed):
         return f"compare, set and read {count(self.keys, 'register')}"
 
     def calls(self, dice: Random) -> Iterator[Call]:
-        """A cas expects the value that the latest call on its key writes."""
+        """Yields reads, writes and compare-and-sets, which expect the key's latest written value."""
         key = self.chooser(dice)
         latest: dict[str, int] = {}  # value by key
         for value in itertools.count(1):

@@ -63,11 +63,11 @@ class Lock(Workload):
         return (SETUP, "lock", COUNTER) if self.stall else (SETUP, "lock")
 
     def calls(self, dice: Random) -> Iterator[Call]:
-        """Only for the check before the baseline. After it, each client follows its script."""
+        """Yields writes for the check before the baseline. After it, each client follows its script."""
         return (Call("write", number, SETUP) for number in itertools.count(1))
 
     def is_write(self, call: Call) -> bool:
-        """Also the read of an increment: on their own, these reads pause whenever a holder stalls."""
+        """Counts every call as a write, since on their own, the reads would pause whenever a holder stalls."""
         return True
 
     def read_of(self, write: Call) -> Call:
@@ -77,7 +77,10 @@ class Lock(Workload):
         return [Call("read", None, COUNTER)] if self.stall else []
 
     def script(self, client: int) -> Script:
-        """Each call names its client, whose process number changes after a call with an unknown outcome."""
+        """Yields one client's calls: it takes the lock, works or updates the counter, and releases it.
+
+        Each call names its client, whose process number changes after a call with an unknown outcome.
+        """
         stalls = bool(self.stall) and client == STALLING_CLIENT
         request = {"client": client, "lease": self.lease} | ({"stall": self.stall} if stalls else {})
         while True:
@@ -88,24 +91,24 @@ class Lock(Workload):
             if self.stall:
                 yield from self._increment(holder, self.stall if stalls else self.work)
             else:
-                yield from _wait(self.work)
+                yield from _skip_turns(self.work)
             yield Call("release", holder)
 
     def _increment(self, holder: dict[str, Any], seconds: float) -> Script:
-        """The client does not notice that its lease ends between the read and the update."""
+        """Reads the counter, waits, and updates it, without noticing if the lease ends in between."""
         read = yield Call("read", None, COUNTER)
         if read is not None:
-            yield from _wait(seconds)
+            yield from _skip_turns(seconds)
             yield Call("update", holder | {"to": (read.value or 0) + 1, "fenced": self.fencing}, COUNTER)
 
     def counts(self, history: History) -> Counts:
-        """A lock that is busy is no failure, so those attempts are left out."""
+        """Counts the lock operations. A lock that is busy is no failure, so those attempts are left out."""
         changes = ("acquire", "release", "update")
         ops = [op for op in history.ops if op.f in changes and op.error not in LOCK_REFUSALS]
         return register_counts.tally(History(ops).columns, changes)
 
 
-def _wait(seconds: float) -> Script:
+def _skip_turns(seconds: float) -> Script:
     end = now_ns() + seconds * NS
     while now_ns() < end:
         yield None

@@ -23,7 +23,7 @@ from django.db import connections
 from django.test import Client
 
 from apps.experiments.services import save_experiment
-from apps.notifications.attempts.watching import watched
+from apps.notifications.attempts.watching import track_delivery
 from apps.targets.models import Target
 from apps.targets.services import check_target
 from engine import ROOT
@@ -259,6 +259,6 @@ def test_a_notification_carries_no_login_from_netrc(tmp_path: Path, monkeypatch:
     with HTTPServer(("127.0.0.1", 0), Webhook) as webhook:
         threading.Thread(target=webhook.handle_request, daemon=True).start()
         service = Apprise.instantiate(f"json://127.0.0.1:{webhook.server_port}/")
-        with watched(service, "webhook", Mock()):
+        with track_delivery(service, "webhook", Mock()):
             assert service.send("Orders is down")
     assert logins == [None]

@@ -7,7 +7,7 @@ import httpx
 import pytest
 
 from chaosboard import ports, processes
-from engine.lab.health import healthy
+from engine.lab.health import is_healthy
 from tests.support.dashboard.board import Command, clear
 from tests.support.harness.deadline import DEADLINE, until
 
@@ -28,13 +28,13 @@ def test_the_board_comes_up_outlives_its_parts_and_its_supervisor_and_leaves_not
     assert "Sign in: admin /" in first.printed()
     assert httpx.get(f"http://127.0.0.1:{port}/healthz", trust_env=False, verify=False).status_code == 200
 
-    until(lambda: healthy(f"http://127.0.0.1:{port}/readyz", DEADLINE))
+    until(lambda: is_healthy(f"http://127.0.0.1:{port}/readyz", DEADLINE))
 
     second = Command(state, port)
     assert second.process.wait(DEADLINE) == 1
     assert f"already running in {state}: http://127.0.0.1:{port}" in second.printed()
 
-    web = next(p for p in processes.marked(state) if processes.part(p) == "web")
+    web = next(p for p in processes.find_processes(state) if processes.part(p) == "web")
     assert sum(mapped.shared_dirty for mapped in web.memory_maps()) > 20e6  # the modules of the fork server
     web.kill()
     first.wait_for("web             was ended by SIGKILL")
@@ -50,5 +50,5 @@ def test_the_board_comes_up_outlives_its_parts_and_its_supervisor_and_leaves_not
     printed = third.end()
     assert "Stopped. 0 faults rolled back." in printed
     assert "Still running" not in printed
-    assert processes.marked(state) == []
+    assert processes.find_processes(state) == []
     assert ports.free(port)

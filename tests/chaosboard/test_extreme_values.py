@@ -89,7 +89,7 @@ def no_connections(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(socket, "getaddrinfo", refuse)
     monkeypatch.setattr(reach, "resolve", refuse)  # uvloop has sockets of its own
     monkeypatch.setattr(subprocess.Popen, "_execute_child", refuse)
-    monkeypatch.setattr(_manual, "page_instead", lambda *_: None)  # it would start to build the manual
+    monkeypatch.setattr(_manual, "notice_unless_built", lambda *_: None)  # it would start to build the manual
 
 
 class Sweep:

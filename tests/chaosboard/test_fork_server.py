@@ -47,7 +47,7 @@ def _patient(monkeypatch: pytest.MonkeyPatch) -> None:
 def state(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     folder = tmp_path_factory.mktemp("state")
     yield folder
-    processes.stop(processes.marked(folder), grace=0)
+    processes.stop(processes.find_processes(folder), grace=0)
 
 
 @pytest.fixture(scope="module")
@@ -59,7 +59,7 @@ def server(state: Path) -> Iterator[ForkServer]:
 
 
 def process_of_server(state: Path) -> psutil.Process:
-    (process,) = [p for p in processes.marked(state) if processes.part(p) == fork_server.NAME]
+    (process,) = [p for p in processes.find_processes(state) if processes.part(p) == fork_server.NAME]
     return process
 
 
@@ -76,7 +76,7 @@ def test_a_fork_is_a_child_with_the_marks_and_the_command_line_of_its_part(
     keeper = sleeper(state, server, "a-name-longer-than-that-of-the-server")
     assert isinstance(keeper.process, Forked)
     process = psutil.Process(keeper.process.pid)
-    assert process in processes.marked(state)
+    assert process in processes.find_processes(state)
     assert processes.part(process) == keeper.part.name
     assert process.environ()["PATH"] == os.environ["PATH"]
     assert tuple(filter(None, process.cmdline())) == keeper.part.argv
@@ -146,7 +146,7 @@ def test_a_server_that_cannot_load_forks_nothing(tmp_path: Path) -> None:
     server, works = started(tmp_path, TIME_ZONE="Nowhere")
     assert not works
     assert server.run(module_with("pass"), "database") is None
-    assert processes.marked(tmp_path) == []
+    assert processes.find_processes(tmp_path) == []
 
 
 @pytest.mark.slow
@@ -162,10 +162,10 @@ def test_parts_outlive_a_server_that_hangs_and_then_start_without_it(
         monkeypatch.setattr("engine.host.forking.client.FORK_TIMEOUT", 0.1)
         second = sleeper(tmp_path, server, "second")
         assert (type(first.process), type(second.process)) == (Forked, subprocess.Popen)
-        assert sorted(map(processes.part, processes.marked(tmp_path))) == ["first", "second"]
+        assert sorted(map(processes.part, processes.find_processes(tmp_path))) == ["first", "second"]
     finally:
         server.stop()
-        processes.stop(processes.marked(tmp_path), grace=0)
+        processes.stop(processes.find_processes(tmp_path), grace=0)
 
 
 @pytest.mark.slow

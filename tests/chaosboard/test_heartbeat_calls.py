@@ -193,7 +193,7 @@ def test_a_traceback_and_an_error_mail_have_no_key(caplog, mailoutbox, settings,
         raise ValueError(f"no row for {key}")
 
     settings.ADMINS = [("Ada", "ada@example.com")]
-    monkeypatch.setattr(calls, "take", fail)
+    monkeypatch.setattr(calls, "receive_call", fail)
     with caplog.at_level(logging.DEBUG):
         assert Client(raise_request_exception=False).get(PATH).status_code == 500
     assert "ValueError: no row for [hidden]" in caplog.text

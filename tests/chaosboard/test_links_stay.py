@@ -82,7 +82,7 @@ def test_no_request_fails_while_the_board_ends_crashes_and_starts_again(state: P
         assert "Stopped. 0 faults rolled back." in printed
         assert "Still running" not in printed
         assert f"1 link stays open: {listen} -> {server}." in printed
-        assert [processes.part(p) for p in processes.marked(state)] == ["links"]
+        assert [processes.part(p) for p in processes.find_processes(state)] == ["links"]
         (link,) = json.loads(links(state, "--json"))
         assert (link["listen"], link["upstream"], link["faults"]) == (listen, server, [])
 
@@ -105,7 +105,7 @@ def test_no_request_fails_while_the_board_ends_crashes_and_starts_again(state: P
 
     assert links(state, "close", listen) == "1 link closed.\n"
     assert links(state) == "No open links.\n"
-    until(lambda: processes.marked(state) == [])
+    until(lambda: processes.find_processes(state) == [])
 
 
 def test_a_board_brings_the_link_proxy_of_another_version_up_to_date(tmp_path: Path, server: str) -> None:
@@ -136,4 +136,4 @@ def test_a_board_brings_the_link_proxy_of_another_version_up_to_date(tmp_path: P
         assert proxy.call(state, {"do": "hello"})["pid"] == before["pid"]
         assert ["1 link still open" in lines[0], "replaced by this version" in lines[1]] == [True, True]
     finally:
-        processes.stop(processes.marked(state))
+        processes.stop(processes.find_processes(state))

@@ -56,4 +56,4 @@ def test_it_has_a_process_for_each_of_four_runs_at_once_and_none_when_it_is_idle
                 (folder / "end").touch()
                 until(lambda: not worker.children())
     finally:
-        processes.stop(processes.marked(tmp_path), grace=0)
+        processes.stop(processes.find_processes(tmp_path), grace=0)

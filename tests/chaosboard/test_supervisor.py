@@ -47,7 +47,7 @@ class Stage:
 @pytest.fixture
 def state(tmp_path: Path) -> Iterator[Path]:
     yield tmp_path
-    processes.stop(processes.marked(tmp_path), grace=0)
+    processes.stop(processes.find_processes(tmp_path), grace=0)
 
 
 def test_a_part_is_greeted_once_when_it_is_up(state: Path) -> None:
@@ -106,7 +106,7 @@ def test_what_a_dead_part_leaves_of_its_group_is_ended_with_it(state: Path) -> N
     stage.start()
     (child,) = psutil.Process(stage.keeper.process.pid).children()
     stage.die(lived=30)
-    until(lambda: not processes.alive(child))
+    until(lambda: not processes.is_alive(child))
 
 
 def test_a_paused_part_is_stopped_too(state: Path) -> None:
@@ -115,7 +115,7 @@ def test_a_paused_part_is_stopped_too(state: Path) -> None:
     os.kill(stage.keeper.process.pid, signal.SIGSTOP)
     stage.keeper.terminate()
     stage.keeper.stop()
-    assert processes.marked(state) == []
+    assert processes.find_processes(state) == []
 
 
 def test_what_an_earlier_start_left_is_found_by_its_mark_and_stopped(state: Path) -> None:
@@ -124,10 +124,10 @@ def test_what_an_earlier_start_left_is_found_by_its_mark_and_stopped(state: Path
         env={**os.environ, "CHAOSBOARD_OWNER": str(state), "CHAOSBOARD_PART": "web"},
         stdout=subprocess.DEVNULL,
     )
-    until(lambda: processes.marked(state))
+    until(lambda: processes.find_processes(state))
     lines = preparation.clear_leftovers(state, state)
     assert lines == ["Stopped 1 process from an earlier start: web."]
-    assert processes.marked(state) == []
+    assert processes.find_processes(state) == []
 
 
 def test_a_second_supervisor_on_the_same_directory_is_told_of_the_first(tmp_path: Path) -> None:

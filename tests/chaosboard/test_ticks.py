@@ -65,7 +65,7 @@ def test_the_scheduler_sends_the_tick_and_signs_of_life_without_loading_an_app(t
             until(lambda: broker.llen("control") and broker.hlen("chaosboard:processes"))
             headers = json.loads(broker.lindex("control", 0))["headers"]
     finally:
-        processes.stop(processes.marked(tmp_path), grace=0)
+        processes.stop(processes.find_processes(tmp_path), grace=0)
     assert headers["task"] == "board.tick"
     assert headers["expires"]
     output = log.read_text()

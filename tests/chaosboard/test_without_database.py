@@ -34,7 +34,7 @@ def test_every_page_offers_the_halt_and_it_works(admin_user: Any, state: Path) -
         assert 'action="/halt/"' in page.content.decode()
         halted = client.post("/halt/", {"reason": "the database is gone"}).content.decode()
     assert "the database is gone" in halted
-    halt = files.halted(state)
+    halt = files.current_halt(state)
     assert halt
     assert (halt.by, halt.reason) == ("admin", "the database is gone")
 
@@ -47,7 +47,7 @@ def test_a_stranger_halts_nothing(state: Path) -> None:
         answer = client.post("/halt/", {"reason": "why not"})
     assert answer.status_code == 503
     assert "manage.py halt" in answer.content.decode()
-    assert files.halted(state) is None
+    assert files.current_halt(state) is None
 
 
 def test_who_has_signed_out_halts_nothing(admin_user: Any, state: Path) -> None:
@@ -57,14 +57,14 @@ def test_who_has_signed_out_halts_nothing(admin_user: Any, state: Path) -> None:
     with connection.execute_wrapper(refuse):
         client.cookies["chaosboard_session"] = "some-session"
         client.post("/halt/", {"reason": "why not"})
-    assert files.halted(state) is None
+    assert files.current_halt(state) is None
 
 
 def test_who_only_reads_halts_nothing(db: None, state: Path) -> None:
     client = signed_in(factories.user("ada", "viewer"))
     with connection.execute_wrapper(refuse):
         client.post("/halt/", {"reason": "why not"})
-    assert files.halted(state) is None
+    assert files.current_halt(state) is None
 
 
 def test_the_api_says_it_in_json(admin_user: Any) -> None:

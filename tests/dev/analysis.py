@@ -10,7 +10,7 @@ def main() -> None:
     for run in Run.objects.filter(state=Run.State.DONE).order_by("pk"):
         if (run.directory / "events.jsonl").exists():
             judge_again(run.pk, "make dev")
-            finding_list.store(run.pk)  # a rule may have changed, and the result not
+            finding_list.store_run_findings(run.pk)  # a rule may have changed, and the result not
     Attempt.objects.update(read=False)
     services.tick()
 

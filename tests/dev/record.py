@@ -28,7 +28,7 @@ def assess(folder):
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
     environ = {**os.environ, "PATH": path, "PYTHONPATH": str(ROOT), "CHAOSBOARD_STATE": str(state)}
     subprocess.run(command, cwd=folder, env=environ)
-    processes.stop(processes.marked(state))
+    processes.stop(processes.find_processes(state))
     return state
 
 

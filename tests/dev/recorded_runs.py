@@ -98,7 +98,7 @@ def store_assessment(began, by):
             target=Target.objects.get(name=plan.entry),
             options=Options(only=tuple(about["only"])).to_dict(),
             plan=plan.to_dict(),
-            report=reporting.report(plan, []).to_dict(),
+            report=reporting.build_report(plan, []).to_dict(),
             involved=involved.of_services([service.name for service in plan.services]),
             steps=len(plan.steps),
             created_by=by,

@@ -14,7 +14,7 @@ from pathlib import Path
 import yaml
 
 from chaosboard import ports, processes
-from engine.host.simulated import wrong
+from engine.host.simulated import active_faults
 from engine.target import Node
 
 FILE = "stand-ins.json"  # in the state directory: the services with their addresses
@@ -48,7 +48,7 @@ def _serve(service, node):
 
 
 def _faults(service, node):
-    return wrong(Node(node, "", control_params={"cluster": service}))
+    return active_faults(Node(node, "", control_params={"cluster": service}))
 
 
 def _works(service):

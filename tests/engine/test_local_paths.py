@@ -4,7 +4,7 @@ import pytest
 
 from engine import ROOT
 from engine.target import Target
-from engine.target.local_paths import anchored
+from engine.target.local_paths import with_absolute_paths
 
 REMOTE = {"process": {"pid_file": "there.pid"}}
 SERVICE = Target.from_dict(
@@ -26,7 +26,7 @@ SERVICE = Target.from_dict(
 
 def test_relative_paths_of_this_host_become_absolute(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    service = anchored(SERVICE)
+    service = with_absolute_paths(SERVICE)
     assert service.nodes[0].control_params == {"pid_file": f"{tmp_path}/a.pid"}
     assert service.nodes[1].control_params == {"key": "~/key", "local": REMOTE}
     assert service.to_dict()["connection"] == {
@@ -39,7 +39,7 @@ def test_relative_paths_of_this_host_become_absolute(tmp_path: Path, monkeypatch
 
 def test_in_the_checkout_paths_stay_as_written(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
-    assert anchored(SERVICE) is SERVICE
+    assert with_absolute_paths(SERVICE) is SERVICE
 
 
 def test_the_authorities_of_the_system_are_not_a_path(
@@ -47,4 +47,4 @@ def test_the_authorities_of_the_system_are_not_a_path(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     service = Target.from_dict({"name": "db", "nodes": [{"address": "db:1"}], "connection": {"ca": "system"}})
-    assert anchored(service).connection.ca == "system"
+    assert with_absolute_paths(service).connection.ca == "system"

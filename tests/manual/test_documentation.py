@@ -81,7 +81,7 @@ def test_a_link_fault_is_listed_for_the_drivers_that_accept_it(
     offered = {
         name: cls()
         for name, cls in faults.REGISTRY
-        if issubclass(cls, LinkFault) and driver in drivers.offering(cls.needs)
+        if issubclass(cls, LinkFault) and driver in drivers.drivers_offering(cls.needs)
     }
     refused = {n for n, fault in offered.items() if drivers.control(node).why_not_disturb(node, fault.how())}
     assert "duplicate" in refused

@@ -29,7 +29,7 @@ def running_board(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Board]:
         printed = board.command.end()
         assert "Stopped. " in printed
         assert "Still running" not in printed
-        assert processes.marked(state) == []
+        assert processes.find_processes(state) == []
     finally:
         clear(state)
 

@@ -84,7 +84,7 @@ def test_a_board_keeps_the_password_to_itself(board: Board, redis: int) -> None:
     seen, recorded = set[int](), set[Path]()
 
     def done() -> bool:
-        for process in processes.marked(board.state):
+        for process in processes.find_processes(board.state):
             seen.add(process.pid)
             assert SECRET not in started_with(process)
         recorded.update((board.state / "undo").glob("*.json"))

@@ -15,7 +15,7 @@ from chaosboard import ports
 from engine import ROOT
 from engine.inspection.sources.processes import PORTS
 from engine.lab import programs
-from engine.lab.health import healthy
+from engine.lab.health import is_healthy
 from tests.support.dashboard.board import clear, tables
 from tests.support.harness.deadline import DEADLINE, until
 from tests.support.harness.root import needs_root
@@ -60,7 +60,7 @@ def test_the_board_runs_on_the_redis_that_it_fetched_from_debian(tmp_path: Path)
             tree = state / "programs" / "packages" / "redis-server"
             assert f"Fetching the package redis-server with apt into {tree}" in log.read_text()
             assert supervisor.poll() is None, log.read_text()
-            until(lambda: healthy(f"http://127.0.0.1:{port}/readyz", DEADLINE))
+            until(lambda: is_healthy(f"http://127.0.0.1:{port}/readyz", DEADLINE))
             (redis,) = [part for part in psutil.Process(supervisor.pid).children() if "redis" in part.name()]
             assert Path(redis.exe()).is_relative_to(tree)
             assert redis.uids().effective == 65534

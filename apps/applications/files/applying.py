@@ -33,13 +33,14 @@ def apply(
     allow_unreachable: bool = False,
     force: bool = False,
 ) -> Changes:
-    """Changes all or nothing. `environ` has the values of the file's variables. Raises EngineError.
+    """Makes the dashboard match the application file `text`, wholly or not at all. `environ` has the values of the file's
+    variables. Raises EngineError.
 
     `prune` also removes what the file lacks. `force` allows changes that break other experiments or schedules.
     """
     described = file.load(text, environ, environment.strip())
     with transaction.atomic():
-        tried = _store(trial := Changes(described, text, by, prune), force)
+        tried = _store_file(trial := Changes(described, text, by, prune), force)
         transaction.set_rollback(True)
     forget(hidden.Known)
     tried.refuse_nodes_of_other_environments()
@@ -50,7 +51,7 @@ def apply(
             with trial.locate_errors(where):
                 examined.enter_context(nodes.examined(force=allow_unreachable))
         with transaction.atomic():
-            _store(changes := Changes(described, text, by, prune), force)
+            _store_file(changes := Changes(described, text, by, prune), force)
             for where, nodes in tried.node_changes:
                 with trial.locate_errors(where):
                     started.callback(release, start(nodes.described, nodes.known))
@@ -58,8 +59,8 @@ def apply(
     return changes
 
 
-def _store(changes: Changes, force: bool) -> Services:
-    """Makes one pass. Services are deleted last, since the tests that name them must be gone."""
+def _store_file(changes: Changes, force: bool) -> Services:
+    """Saves the file's services, journeys and tests. Deletes services last, after their tests."""
     if ignored := [f"`{key}`" for key in changes.file.data if key not in APPLIED]:
         changes.notes.append(f"The dashboard does not store {join(ignored)}.")
     services = Services(changes)
@@ -69,6 +70,6 @@ def _store(changes: Changes, force: bool) -> Services:
         services.save()
         forget(hidden.Known)  # which lacks the new services
         services.save_journeys()
-        applying_list.save(changes, services.entry, [*services.rows.values(), *services.lacking])
+        applying_list.save_test_list(changes, services.entry, [*services.rows.values(), *services.lacking])
     services.remove_lacking()
     return services

@@ -18,7 +18,7 @@ from apps.schedules.models import Schedule
 from apps.schedules.services import delete_schedule, save_schedule
 from apps.targets.models import Target
 from engine.assessment.lists import selection
-from engine.assessment.lists.file import Saved
+from engine.assessment.lists.file import SavedTest
 from engine.assessment.plan_parts import Place
 from engine.errors import BadInput, Problem
 from engine.formats import document
@@ -28,8 +28,8 @@ from engine.formats.yaml_rewriting import cut_item, dump_below_comments, find_co
 LISTED = ListedTest.State.LISTED
 
 
-def save(changes: Changes, entry: Target, services: Sequence[Target]) -> None:
-    """`services` are those of the file, and the application's other ones."""
+def save_test_list(changes: Changes, entry: Target, services: Sequence[Target]) -> None:
+    """Saves the file's settings, tests and schedule. `services` are all of the application."""
     with changes.locate_errors("target"):
         refuse_unless_editable(entry)
     test_list = proposals.list_of(entry)
@@ -42,7 +42,7 @@ def save(changes: Changes, entry: Target, services: Sequence[Target]) -> None:
             wanted.append(_save_experiment(changes, saved, test_list, services))
     for test in before:
         if test not in wanted:
-            changes.remove("test", test.title, partial(editing.remove, test_list, [test], changes.by))
+            changes.remove("test", test.title, partial(editing.remove_tests, test_list, [test], changes.by))
     with changes.locate_errors("schedule"):
         _save_schedule(changes, test_list)
 
@@ -56,7 +56,7 @@ def _save_settings(changes: Changes, test_list: ListOfTests) -> None:
     wanted = (defaults if changes.prune else before) | given
     for key in wanted:
         if key not in given and wanted[key] != defaults[key]:
-            changes.keep(f"the application's `{key}`")
+            changes.note_kept(f"the application's `{key}`")
 
     def save_both() -> Json:
         editing.save_name(test_list, wanted.pop("name"), changes.by)
@@ -75,19 +75,22 @@ def _save_questions(changes: Changes, test_list: ListOfTests, services: Sequence
     asked = tuple(sorted({each.question for each in changes.file.questions}))
     options = replace(test_list.options, also=asked, allow_data_loss=True)
     with changes.locate_errors("tests"):
-        plan, involved, _ = planning.planned(test_list.entry, options, changes.by, rehearse=False)
+        plan, involved, _ = planning.plan_assessment(test_list.entry, options, changes.by, rehearse=False)
     keys = {service.name: service.pk for service in services}
     with everything():
         known = proposals.questions_of(test_list)
         rows = [row for row in known.values() if {row.service_id, row.dependency_id} <= set(keys.values())]
         listed = [proposals.place_of(row) for row in rows if row.state == LISTED]
         offered = [test.place for test in selection.tests_in(plan, plan.steps) if test.place.service in keys]
-        places = changes.file.places([*listed, *(place for place in offered if not _replaces(place, listed))])
+        places = changes.file.places(
+            [*listed, *(place for place in offered if not _overlaps_listed_callers(place, listed))]
+        )
         plan = selection.narrow_plan(plan, places)
         steps = [replace(step, may_lose_data=False, risks_data_of=()) for step in plan.steps]
         known |= proposals.store_tests(test_list, plan, steps, involved, only_new=True)
     kills = {
-        test.place: agreed_kills.of_steps([test.step], involved) for test in selection.tests_in(plan, steps)
+        test.place: agreed_kills.kills_in_steps([test.step], involved)
+        for test in selection.tests_in(plan, steps)
     }
     tests = []
     for place in places:
@@ -110,12 +113,13 @@ def _save_questions(changes: Changes, test_list: ListOfTests, services: Sequence
     return tests
 
 
-def _replaces(place: Place, listed: Sequence[Place]) -> bool:
+def _overlaps_listed_callers(place: Place, listed: Sequence[Place]) -> bool:
     """Returns whether this is the test of all callers at once, where the list tests them one by one."""
     return place.service == place.dependency and any(other[1:] == place[1:] for other in listed)
 
 
 def _list_question(changes: Changes, test: ListedTest, kills: dict[str, agreed_kills.Kill]) -> None:
+    """Adds the test to its list, consents to its `kills`, and notes that change."""
     was_listed, needed_live = test.state == LISTED, set(test.needed)
     agreed = set(test.agreed) if was_listed else set()
     test.needed = sorted(agreed | kills.keys())  # what `add` agrees to
@@ -127,8 +131,9 @@ def _list_question(changes: Changes, test: ListedTest, kills: dict[str, agreed_k
 
 
 def _save_experiment(
-    changes: Changes, saved: Saved, test_list: ListOfTests, services: Sequence[Target]
+    changes: Changes, saved: SavedTest, test_list: ListOfTests, services: Sequence[Target]
 ) -> ListedTest:
+    """Saves an experiment of the file if it has changed, lists it, and returns its test."""
     name, environment = saved.experiment.name, test_list.entry.environment
     with all_that_is_seen():
         row = Experiment.objects.filter(name=name, target__environment=environment, archived=False).first()
@@ -164,7 +169,7 @@ def _save_experiment(
     return editing.test_of_experiment(test_list, row)
 
 
-def _cut_commented_text(changes: Changes, saved: Saved) -> str:
+def _cut_commented_text(changes: Changes, saved: SavedTest) -> str:
     """Returns the experiment's part of the file, or "" if that has no comment. The stored comments then stay."""
     text = cut_item(changes.text, line) if (line := changes.file.lines.get(saved.where)) else ""
     if not find_comments(text):
@@ -184,7 +189,7 @@ def _save_schedule(changes: Changes, test_list: ListOfTests) -> None:
         return
     before = stored.schedule_document(row) if row else None
     for key in () if changes.prune else (key for key in before or () if key not in given):
-        changes.keep(f"the schedule's `{key}`")
+        changes.note_kept(f"the schedule's `{key}`")
     data = (stored.schedule_defaults() if changes.prune else {}) | given | {"application": test_list.entry}
 
     def save_given() -> Json:

@@ -22,7 +22,7 @@ from engine.experiment.reader import Reader
 from engine.formats.json_object import Json
 from engine.formats.text import join
 from engine.target import Target as EngineTarget
-from engine.target.local_paths import anchored_document
+from engine.target.local_paths import make_paths_absolute
 
 ARROWS = ("depends_on", "optional")
 _ALWAYS_OF_FILE = ("name", "kind", "nodes", "selector", "team", *ARROWS)  # keys that `prune` does not reset
@@ -35,7 +35,7 @@ def refuse_unless_editable(service: Target) -> None:
 
 
 class Services:
-    """`rows` are the stored services of the file by their names. `lacking` are the application's other services."""
+    """Saves a file's services. `rows` has the stored ones by name, and `lacking` those not in the file."""
 
     def __init__(self, changes: Changes) -> None:
         self._changes, self._file = changes, changes.file
@@ -57,14 +57,14 @@ class Services:
         return self.rows[self._file.entry]
 
     def save(self) -> None:
-        """Services that depend on each other are saved twice, first without the dependencies that don't exist yet."""
+        """Saves all services. Those in a cycle are saved twice, first without the missing dependencies."""
         ordered = needed_first(list(self._given.values()))
         unfinished = [given for given in ordered if not self._save(given)]
         for given in unfinished:
             self._save(given)
 
     def _save(self, given: Json) -> bool:
-        """Returns whether all that the service depends on exists."""
+        """Saves one service, and returns whether all of its dependencies exist yet."""
         with self._changes.locate_errors(self._places[given["name"]]):
             row = self.rows.get(given["name"])
             data = self._document_to_save(given, stored.service_document(row) if row else {})
@@ -81,7 +81,7 @@ class Services:
         former, postponed = row.to_engine() if row else EngineTarget("", ()), list[NodeChange]()
 
         def save() -> Json:
-            own = _with_arrows_to_keep(data, row) if row else data
+            own = _with_dependencies_to_keep(data, row) if row else data
             self.rows[name] = save_target(own, instance=row, by=self._changes.by, postponed=postponed)
             return stored.service_document(self.rows[name])
 
@@ -106,24 +106,24 @@ class Services:
             data |= objectives.read(self._file.data.get("objectives") or {})
             if shared := self._file.data.get("connection"):
                 data["connection"] = _merge_mappings(data.get("connection"), shared)
-        data = anchored_document(Secrets(before, given["name"]).restore(data))
+        data = make_paths_absolute(Secrets(before, given["name"]).restore(data))
         has_urls = "://" in str(data.get("nodes"))
         named = {*data, *_ALWAYS_OF_FILE, *(["connection"] if has_urls else [])}
         kept = {key: value for key, value in before.items() if key not in named}
         data = (stored.service_defaults() if self._changes.prune else kept) | data
-        self._keep_arrows(data, before)
+        self._keep_stored_dependencies(data, before)
         if "host_login" in before.get("connection", ()):  # chaosboard turns it on for a new service
             data["connection"] = _merge_mappings(
                 {"host_login": before["connection"]["host_login"]}, data.get("connection")
             )
         unnamed = [key for key, value in kept.items() if key != "connection" or set(value) != {"host_login"}]
         if unnamed and not self._changes.prune:
-            self._changes.keep(f"{join([f'`{key}`' for key in unnamed])} of {given['name']}")
+            self._changes.note_kept(f"{join([f'`{key}`' for key in unnamed])} of {given['name']}")
         if "team" in before and data.get("team") == before["team"]:
             del data["team"]  # naming a team needs a role in it
         return {**data, "environment": self._file.environment}
 
-    def _keep_arrows(self, data: Json, before: Json) -> None:
+    def _keep_stored_dependencies(self, data: Json, before: Json) -> None:
         """Adds the stored dependencies that the file lacks, unless they are pruned. Raises BadInput."""
         reader = Reader({})
         needed, optional = ([str(name) for _, name in reader.items(data.get(key), key)] for key in ARROWS)
@@ -135,13 +135,13 @@ class Services:
             raise BadInput(reader.problems)
         lacking = [name for name in before.get("depends_on", ()) if name not in (*needed, *optional)]
         if lacking and not self._changes.prune:
-            self._changes.keep(f"the dependency of {data['name']} on {join(lacking)}")
+            self._changes.note_kept(f"the dependency of {data['name']} on {join(lacking)}")
             needed += lacking
             optional += [name for name in lacking if name in before.get("optional", ())]
         data["depends_on"], data["optional"] = sorted({*needed, *optional}), sorted(set(optional))
 
     def save_journeys(self) -> None:
-        """Saves them after all services, since they may name any of those."""
+        """Saves the file's journeys. Call it after `save`, since they may name any service."""
         reader, own = Reader(self._file.lines), {name: dict[str, tuple[str, Json]]() for name in self._given}
         holders = [(f"{self._places[name]}.journeys", given, name) for name, given in self._given.items()]
         for place, holder, usual in [*holders, ("journeys", self._file.data, "")]:
@@ -173,7 +173,7 @@ class Services:
         name = f"{service.name} {row.name if row else ''}"
         data = Secrets(before or {}, name, is_journey=True).restore(data)
         if before and file.MONITOR in before.keys() - data.keys() and not self._changes.prune:
-            self._changes.keep(f"`{file.MONITOR}` of the journey {row}")
+            self._changes.note_kept(f"`{file.MONITOR}` of the journey {row}")
             data[file.MONITOR] = before[file.MONITOR]
         with all_that_is_seen():
             if data == before or (checked := journeys.check(data, service, "")).document() == before:
@@ -188,7 +188,7 @@ class Services:
         self._changes.save("journey", f"{service.name}/{data['name']}", before, save)
 
     def remove_lacking(self) -> None:
-        """Deletes those that no other application has."""
+        """Deletes the services that the file lacks, unless another application has them."""
         own = {self.entry.pk}
         for row in self.lacking:
             if self._entries.get(row.pk, own) == own and Target.objects.filter(pk=row.pk).exists():
@@ -214,7 +214,10 @@ class Services:
 
 
 def _would_change(data: Json, row: Target) -> bool:
-    """Needs no right to change the service, and no end of its run. Raises BadInput."""
+    """Returns whether saving `data` would change the service. Raises BadInput.
+
+    This needs no right to change the service, and works during its run.
+    """
     before = stored.service_document(row)
     if any(data[key] != sorted(before.get(key, ())) for key in ARROWS):
         return True
@@ -228,7 +231,7 @@ def _would_change(data: Json, row: Target) -> bool:
     return stored.engine_part(replace(described, nodes=nodes)) != stored.engine_part(row.to_engine())
 
 
-def _with_arrows_to_keep(data: Json, row: Target) -> Json:
+def _with_dependencies_to_keep(data: Json, row: Target) -> Json:
     """Returns the document with the dependencies in other environments, and without those that the user can't change."""
     with all_that_is_seen():
         seen = list(Target.objects.filter(needed_by=row))

@@ -37,7 +37,7 @@ class Changes:
 
     @contextmanager
     def locate_errors(self, where: str) -> Iterator[None]:
-        """Gives the errors within their place and their line in the file."""
+        """Re-raises an error of the block as BadInput with its place and line in the file."""
         try:
             yield
         except EngineError as error:
@@ -48,7 +48,7 @@ class Changes:
             ) from None
 
     def save(self, kind: str, name: str, before: Json | None, save: Callable[[], Json]) -> bool:
-        """Calls `save`, which returns the new document. Rolls that back and returns False if it is as `before`."""
+        """Calls `save`, and notes the change. Rolls back and returns False if its document equals `before`."""
         with transaction.atomic():
             if (after := save()) == before:
                 transaction.set_rollback(True)
@@ -67,9 +67,9 @@ class Changes:
             remove()
             self.made.append(Change("remove", kind, name))
         else:
-            self.keep(f"{kind} {name}")
+            self.note_kept(f"{kind} {name}")
 
-    def keep(self, what: str) -> None:
+    def note_kept(self, what: str) -> None:
         self.notes.append(f"Not in the file, and kept without --prune: {what}.")
 
 

@@ -33,16 +33,19 @@ _SENT_OR_EXPECTED = {"json", "form", "body", "headers", "expect", "keep"}
 _ORIGIN = re.compile(r"[a-z]+://[\w.:\[\]-]+")
 
 
-def export(application: Application) -> str:
-    """Returns the same text for the same stored application. It has no secret, and only what the reader may see."""
+def export_application(application: Application) -> str:
+    """Returns the application as YAML, without secrets and with only what the reader may see.
+
+    The same stored application always gives the same text.
+    """
     with all_that_is_seen():
         entry, test_list = application.entry, application.test_list
         rows = stored.services_of(entry)
         tests, left_out = stored.tests_within(test_list, rows)
-        names, aims = [row.name for row in rows], _Aims()
+        names, aims = [row.name for row in rows], _VariableExtractor()
         services = [Secrets(stored.service_document(row), row.name).hidden for row in rows]
         limits = {key: services[0].pop(key) for key in objectives.KINDS if key in services[0]}
-        services = [aims.of_service(service) for service in services]
+        services = [aims.replace_in_service(service) for service in services]
         for row, service in zip(rows, services, strict=True):
             for journey, written in stored.journeys_of(row).items():
                 if stored.is_journey_within(written, names):
@@ -61,35 +64,35 @@ def export(application: Application) -> str:
         {"objectives": limits},
         {"targets": services},
     ]
-    texts = [*map(_dump, sections), "".join(["tests:\n", *items]) if items else ""]
-    texts.append(_dump({"schedule": variables.escape(schedule)}))
+    texts = [*map(_dump_section, sections), "".join(["tests:\n", *items]) if items else ""]
+    texts.append(_dump_section({"schedule": variables.escape(schedule)}))
     why = "Each needs a service that is deleted, or in another team, environment or application."
     notice = f"# Left out: {left_out:,} of its tests and journeys. {why}\n" if left_out else ""
     return "\n".join([HEADER + notice, *filter(None, texts)])
 
 
-def _write_experiment(experiment: Experiment, aims: "_Aims") -> str:
-    """Returns it as an item of `tests`, with its comments."""
+def _write_experiment(experiment: Experiment, aims: "_VariableExtractor") -> str:
+    """Returns the experiment as a YAML item of `tests`, with its comments."""
     hidden = Secrets(stored.experiment_document(experiment), experiment.name).hidden
     wanted, text = aims.replace(hidden, [experiment.name]), stored.experiment_text(experiment)
     return nest_as_item(text, wanted) if find_comments(text) else document.dump([wanted])
 
 
-def _dump(section: Json) -> str:
-    """Leaves out the empty values, and writes each of the others in lines of its own."""
+def _dump_section(section: Json) -> str:
+    """Returns the section as YAML in block style, without its empty values."""
     # The empty list keeps the section from becoming one line in braces.
     text = document.dump({key: value for key, value in section.items() if value} | {"_": []})
     return text.removesuffix("_: []\n")
 
 
 def _settings_to_write(test_list: ListOfTests) -> Json:
-    """`fail_on` is always there, since the terminal has another default."""
+    """Returns the settings that are set. `fail_on` always is, since the terminal has another default."""
     return {key: value for key, value in stored.settings_of(test_list).items() if value}
 
 
 def _questions_to_write(tests: Sequence[ListedTest]) -> list[Json]:
     """Returns one entry for all questions about the same service and caller."""
-    order, asked = list(questions.in_order()), dict[tuple[str, str], list[str]]()
+    order, asked = list(questions.questions_in_order()), dict[tuple[str, str], list[str]]()
     for caller, service, question in (place_of(test) for test in tests if not test.experiment_id):
         own = file.ALL_CALLERS if file.has_callers(question) else ""
         asked.setdefault((service, own if caller == service else caller), []).append(question)
@@ -103,14 +106,15 @@ def _questions_to_write(tests: Sequence[ListedTest]) -> list[Json]:
     ]
 
 
-class _Aims:
-    """Replaces what aims at one environment by variables, and collects their `values`."""
+class _VariableExtractor:
+    """Replaces the values that belong to one environment by variables, and collects their `values`."""
 
     def __init__(self) -> None:
         self.values: Json = {}
         self._by_address: dict[str, str] = {}  # the variables of the addresses that other texts may repeat
 
-    def of_service(self, service: Json) -> Json:
+    def replace_in_service(self, service: Json) -> Json:
+        """Returns the service's document with variables for its addresses and drivers."""
         nodes = [dict(node) for node in service.get("nodes", ())]
         for node in nodes:
             if node["name"] == node.get(
@@ -132,9 +136,12 @@ class _Aims:
         return replaced | ({"nodes": listed} if listed else {})
 
     def replace(self, value: Any, path: list[str]) -> Any:
-        """`path` has the name of the value's owner, and then the keys that lead to the value."""
-        if _is_aimed(value, path[1:]):
-            variable = self._add([path[0], path[-1]], value)
+        """Returns the value with variables for all that belongs to one environment.
+
+        `path` has the name of the value's owner, and then the keys that lead to the value.
+        """
+        if _is_environment_specific(value, path[1:]):
+            variable = self._add_variable([path[0], path[-1]], value)
             if path[-1] in ("address", "upstream"):
                 self._by_address.setdefault(value, variable)
             return variable
@@ -151,17 +158,19 @@ class _Aims:
                 text = re.sub(rf"(?<![\w.-]){re.escape(address)}(?!\d)", variable, text)
             if (origin := _ORIGIN.match(text)) and _SENT_OR_EXPECTED.isdisjoint(path[1:]):
                 if origin[0] not in self._by_address:
-                    self._by_address[origin[0]] = self._add(["url", origin[0].partition("://")[2]], origin[0])
+                    self._by_address[origin[0]] = self._add_variable(
+                        ["url", origin[0].partition("://")[2]], origin[0]
+                    )
                 text = self._by_address[origin[0]] + text[origin.end() :]
-        return STORED.sub(lambda found: self._add([found[1]], found[0]), text)
+        return STORED.sub(lambda found: self._add_variable([found[1]], found[0]), text)
 
-    def _add(self, words: list[str], value: object) -> str:
+    def _add_variable(self, words: list[str], value: object) -> str:
         taken = [name for name, other in self.values.items() if other != value]
         self.values[name := variable_name(words, taken)] = value
         return f"${{{name}}}"
 
 
-def _is_aimed(value: object, keys: Sequence[str]) -> bool:
+def _is_environment_specific(value: object, keys: Sequence[str]) -> bool:
     """Returns whether the whole value at these keys belongs to one environment."""
     if not keys or isinstance(value, bool) or not _SENT_OR_EXPECTED.isdisjoint(keys[:-1]):
         return False

@@ -32,7 +32,7 @@ def variable_name(words: list[str], taken: Collection[str]) -> str:
 
 
 class Secrets:
-    """Those in the `stored` document of one service, journey or experiment. `owner` begins their names."""
+    """The secrets in the `stored` document of a service, journey or experiment. `owner` begins their names."""
 
     def __init__(self, stored: Json, owner: str, *, is_journey: bool = False) -> None:
         self._owner, self._is_journey = owner, is_journey
@@ -41,10 +41,11 @@ class Secrets:
         self.hidden: Json = map_texts(stored, self._hide)
 
     def _hide(self, text: str, where: str) -> str:
+        """Returns the text at the path `where` with a placeholder for each secret, and remembers these."""
         keys = [key for key in where.split(".") if not key.isdecimal()]
         is_request = (self._is_journey or keys[0] == "journeys") and "command" not in keys
 
-        def stand_in(secret: str, pattern: str) -> str:
+        def make_placeholder(secret: str, pattern: str) -> str:
             if secret not in self._names:
                 words = [self._owner, *[key for key in keys if key not in _SILENT_KEYS][-1:]]
                 self._names[secret] = variable_name(words, self._names.values())
@@ -53,12 +54,12 @@ class Secrets:
             return written
 
         if text.startswith(SEALED):
-            return stand_in(text, f"{FROM_ENVIRONMENT}%s")
+            return make_placeholder(text, f"{FROM_ENVIRONMENT}%s")
         within = f"{{{FROM_ENVIRONMENT}%s}}" if is_request else "<stored:%s>"
         if SEALED_PART.search(text) or text.startswith(REFERENCES):
-            return SEALED_PART.sub(lambda found: stand_in(found[0], within), text)
+            return SEALED_PART.sub(lambda found: make_placeholder(found[0], within), text)
         if keys == ["dashboard"] or not _FREE_MAPPINGS.isdisjoint(keys[:-1]):
-            return stand_in(text, "<stored:%s>") if secrets_in({keys[-1]: text}) else text
+            return make_placeholder(text, "<stored:%s>") if secrets_in({keys[-1]: text}) else text
         return text
 
     def restore(self, given: Json) -> Json:

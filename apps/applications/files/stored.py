@@ -35,13 +35,16 @@ _OF_SCHEDULE = [key for key in file.SCHEDULE_KEYS if key not in ("cron", "notify
 def services_of(entry: Target) -> list[Target]:
     """Returns the application's services that the reader sees in its environment, beginning with the entry."""
     with all_that_is_seen():
-        members = lookup.of_entry(entry.pk).members
+        members = lookup.get_application(entry.pk).members
         rows = complete().filter(pk__in=members, environment=entry.environment_id)
         return sorted(rows, key=lambda row: (row != entry, row.name))
 
 
 def service_document(row: Target) -> Json:
-    """Leaves out its journeys, the settings at their defaults, and what it needs in other teams or environments."""
+    """Returns the service as its file has it.
+
+    That leaves out its journeys, default settings, and dependencies in other teams or environments.
+    """
     with all_that_is_seen():
         needed = list(Target.objects.filter(needed_by=row, environment=row.environment_id).order_by("name"))
     arrows = {
@@ -50,7 +53,7 @@ def service_document(row: Target) -> Json:
     }
     document: Json = {"name": row.name, "kind": row.kind, **({"team": row.team.name} if row.team else {})}
     document |= {key: names for key, names in arrows.items() if names}
-    document |= _changed_fields(row, _OF_BOARD)
+    document |= _non_default_fields(row, _OF_BOARD)
     document |= objectives.write(row.objectives)
     return document | engine_part(row.to_engine())
 
@@ -69,7 +72,7 @@ def engine_part(service: EngineTarget) -> Json:
 def service_defaults() -> Json:
     """Returns the values of the keys that a saved service would otherwise keep."""
     of_engine: Json = {"connection": {}, "entry": "", "logs": True, "stateless": False}
-    return of_engine | _fields(Target(team=None), _OF_BOARD) | dict.fromkeys(objectives.KINDS)
+    return of_engine | _field_values(Target(team=None), _OF_BOARD) | dict.fromkeys(objectives.KINDS)
 
 
 def journeys_of(service: Target) -> dict[Journey, Json]:
@@ -122,24 +125,24 @@ def schedule_document(schedule: Schedule) -> Json:
     names = sorted(route.name for route in schedule.notify.all())
     return {
         "cron": schedule.cron,
-        **_changed_fields(schedule, _OF_SCHEDULE),
+        **_non_default_fields(schedule, _OF_SCHEDULE),
         **({"notify": names} if names else {}),
     }
 
 
 def schedule_defaults() -> Json:
-    return _fields(Schedule(), _OF_SCHEDULE) | {"notify": []}
+    return _field_values(Schedule(), _OF_SCHEDULE) | {"notify": []}
 
 
-def _fields(row: Model, keys: Collection[str]) -> Json:
-    def written(key: str, value: Any) -> object:
+def _field_values(row: Model, keys: Collection[str]) -> Json:
+    def format_value(key: str, value: Any) -> object:
         if key in _DURATIONS:
             return units.show(value, "duration")
         return str(value) if isinstance(value, str) else value  # a default may be a member of `TextChoices`
 
-    return {key: written(key, getattr(row, key)) for key in keys}
+    return {key: format_value(key, getattr(row, key)) for key in keys}
 
 
-def _changed_fields(row: Model, keys: Collection[str]) -> Json:
+def _non_default_fields(row: Model, keys: Collection[str]) -> Json:
     defaults = service_defaults() if isinstance(row, Target) else schedule_defaults()
-    return {key: value for key, value in _fields(row, keys).items() if value != defaults[key]}
+    return {key: value for key, value in _field_values(row, keys).items() if value != defaults[key]}

@@ -27,32 +27,32 @@ def _draw_shapes(chart: Json) -> Iterator[SafeString]:
         return round((HEIGHT - BOTTOM) * (1 - seconds / float(chart["top"])), 1)
 
     for tick in chart["y_ticks"]:
-        yield _path("rule", f"M{LEFT} {y(tick['y'])}H{WIDTH - RIGHT}")
-        yield _label(LEFT - 6, y(tick["y"]), tick["text"], "end")
+        yield _svg_path("rule", f"M{LEFT} {y(tick['y'])}H{WIDTH - RIGHT}")
+        yield _svg_label(LEFT - 6, y(tick["y"]), tick["text"], "end")
     for tick in chart["x_ticks"]:
-        yield _path("rule", f"M{x(tick['x'])} {y(0)}v6")
-        yield _label(x(tick["x"]), HEIGHT - 9, tick["text"])
+        yield _svg_path("rule", f"M{x(tick['x'])} {y(0)}v6")
+        yield _svg_label(x(tick["x"]), HEIGHT - 9, tick["text"])
     for line in chart["limits"]:
-        yield _path("trace red again", f"M{x(line['from'])} {y(line['y'])}H{x(line['to'])}")
+        yield _svg_path("trace red again", f"M{x(line['from'])} {y(line['y'])}H{x(line['to'])}")
     for series in reversed(chart["series"]):
         look, points = f"trace {series['tone']}".removesuffix(" muted"), series["points"]
         for has_recovered, own in groupby(points, lambda point: point["has_recovered"]):
             if has_recovered and series["has_line"]:
-                yield _path(look, "M" + "L".join(f"{x(point['x'])} {y(point['y'])}" for point in own))
+                yield _svg_path(look, "M" + "L".join(f"{x(point['x'])} {y(point['y'])}" for point in own))
         signs = (
             f"M{x(point['x'])} {y(point['y'])}{CROSS if point['is_failed'] else DOT}" for point in points
         )
-        yield _path(look, "".join(signs))
+        yield _svg_path(look, "".join(signs))
         name, level = series["name"], y(series["label_y"])
-        yield _path(look, f"M{WIDTH - RIGHT + 8} {level}h12")
-        yield _label(
+        yield _svg_path(look, f"M{WIDTH - RIGHT + 8} {level}h12")
+        yield _svg_label(
             WIDTH - RIGHT + 24, level, name if len(name) <= MAX_LETTERS else f"{name[:MAX_LETTERS]}…"
         )
 
 
-def _path(look: str, steps: str) -> SafeString:
+def _svg_path(look: str, steps: str) -> SafeString:
     return format_html('<path class="{}" d="{}"/>', look, steps)
 
 
-def _label(x: float, y: float, text: str, anchor: str = "start") -> SafeString:
+def _svg_label(x: float, y: float, text: str, anchor: str = "start") -> SafeString:
     return format_html('<text class="tick" x="{}" y="{}" text-anchor="{}">{}</text>', x, y + 4, anchor, text)

@@ -88,7 +88,7 @@ def _as_pdf(report: Report, is_public: bool) -> bytes:
 
 
 class File(NamedTuple):
-    """`write` also gets whether the file is for a shared link. It raises Refused if this host can't make a PDF."""
+    """A file format. `write` also gets whether it is for a shared link, and may raise Refused for a PDF."""
 
     media: str
     write: Callable[[Report, bool], Content]
@@ -102,7 +102,7 @@ FILES = {
 
 
 def download_file(report: Report, form: str, *, is_public: bool = False) -> HttpResponseBase:
-    """Raises BadInput or Refused."""
+    """Returns the report as a download in the format `form`. Raises BadInput or Refused."""
     if form not in FILES:
         raise BadInput([Problem("form", f"Unknown format. Use {', '.join(FILES)}.")])
     parts = ("recovery", slugify(report.document["application"]), report.period.first, report.period.last)

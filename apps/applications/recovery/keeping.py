@@ -7,11 +7,12 @@ from apps.targets.models import Target
 
 
 def needed_runs() -> Iterator[int]:
+    """Yields the runs that signed reports name, so that data retention keeps them."""
     for runs in SignedReport._base_manager.values_list("runs", flat=True).iterator():
         yield from runs
 
 
-def end_with_service(target: Target) -> None:
+def follow_service_deletion(target: Target) -> None:
     """Leaves the signed reports with the service's team, and deletes the links to unsigned ones."""
     SignedReport._base_manager.filter(entry=target).update(last_team=target.team_id)
     RecoveryShare._base_manager.filter(entry=target, signed=None).delete()

@@ -12,7 +12,7 @@ from django.utils import timezone
 from apps.applications.models import SignedReport
 from apps.applications.recovery.content import chart, records, summary, tables
 from apps.assessments.lists.period import Figures, figures_of
-from apps.hours.periods import Period, local
+from apps.hours.periods import Period, to_local_time
 from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
 from engine.formats.json_object import Json
@@ -20,7 +20,7 @@ from engine.formats.json_object import Json
 
 @dataclass(frozen=True)
 class Report:
-    """`entry` is the key of the application's entry service.
+    """A recovery report as one document. `entry` is the key of the application's entry service.
 
     Signed documents are stored, so each key that a later release adds must be read with a default.
     """
@@ -43,19 +43,19 @@ class Report:
 
     @property
     def checksum(self) -> str:
-        """It changes with each word and each figure."""
+        """Returns a hash of the document, which changes with each word and each figure."""
         return hashlib.sha256(orjson.dumps(self.document)).hexdigest()
 
     @property
     def run_numbers(self) -> list[int]:
-        """These are all runs that it names, including those from before its period."""
+        """Returns all runs that the report names, including those from before its period."""
         found = self.document["records"]
         named = {row["run"] for kind in ("runs", "tests", "findings") for row in found[kind]}
         return sorted((named | {finding["verified_in"] for finding in found["findings"]}) - {None})
 
     @property
     def path(self) -> str:
-        """The addresses of its files and actions begin with this."""
+        """Returns the path with which the URLs of the report's files and actions begin."""
         if self.signed:
             return self.signed.get_absolute_url()
         return reverse("applications:recovery", args=[self.entry])
@@ -67,7 +67,7 @@ class Report:
 
 def _compose_document(figures: Figures, period: Period) -> Json:
     is_over = figures.end == period.end
-    last_day = period.last if is_over else local(figures.end).date()
+    last_day = period.last if is_over else to_local_time(figures.end).date()
     return {
         "application": figures.application,
         "environment": figures.environment,
@@ -77,14 +77,14 @@ def _compose_document(figures: Figures, period: Period) -> Json:
         "is_over": is_over,
         "headline": summary.headline(figures),
         "tiles": [tile._asdict() for tile in summary.tiles(figures)],
-        "changes": list(summary.changes_of_objectives(figures, period)),
-        "tests": list(tables.tests(figures, period)),
-        "chart": chart.chart(figures, period),
-        "failures": list(tables.failures(figures, period)),
-        "findings": list(tables.findings(figures, period)),
-        "incidents": list(tables.incidents(figures, period)),
-        "not_covered": list(summary.not_covered(figures, period)),
-        "people": list(tables.people(figures, period)),
-        "runs": list(tables.runs(figures, period)),
-        "records": records.records(figures, period),
+        "changes": list(summary.describe_objective_changes(figures, period)),
+        "tests": list(tables.rows_of_tests(figures, period)),
+        "chart": chart.build_chart(figures, period),
+        "failures": list(tables.failure_rows(figures, period)),
+        "findings": list(tables.finding_rows(figures, period)),
+        "incidents": list(tables.incident_rows(figures, period)),
+        "not_covered": list(summary.describe_coverage_gaps(figures, period)),
+        "people": list(tables.people_rows(figures, period)),
+        "runs": list(tables.run_rows(figures, period)),
+        "records": records.build_records(figures, period),
     }

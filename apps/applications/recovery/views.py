@@ -24,7 +24,10 @@ LABELS = {"from": "First day", "to": "Last day"}
 
 
 def _find_report(request: HttpRequest, pk: int, signed: int | None) -> Report:
-    """Raises Http404 or PermissionDenied, and BadInput for a bad period."""
+    """Returns the signed report, or else the present figures of the requested period.
+
+    Raises Http404 or PermissionDenied, and BadInput for a bad period.
+    """
     if signed is not None:
         return Report.from_signed(get_object_or_404(SignedReport, pk=signed))
     entry = get_object_or_404(Target, pk=pk)
@@ -103,7 +106,7 @@ def _download_file(
 
 @require_POST
 def sign_report(request: HttpRequest, pk: int) -> HttpResponse:
-    """Shows the present figures if it can't sign, and keeps the comment."""
+    """Signs the report. If that fails, shows the present figures and keeps the comment."""
     try:
         report, comment = _find_report(request, pk, None), request.POST.get("comment", "")
     except BadInput as error:
@@ -151,7 +154,7 @@ def show_shared(request: HttpRequest, token: str, form: str = "") -> HttpRespons
     if link is None or form not in ("", *files.FILES):
         raise Http404
 
-    def answer() -> HttpResponseBase:
+    def render_answer() -> HttpResponseBase:
         if link.signed:
             report = Report.from_signed(link.signed)
         else:
@@ -168,5 +171,5 @@ def show_shared(request: HttpRequest, token: str, form: str = "") -> HttpRespons
         return HttpResponse(render_to_string("applications/recovery/paper.html", context))
 
     return add_privacy_headers(
-        throttled(request, f"shared-recovery:{link.pk}:{link.made_at.timestamp()}:{form}", answer)
+        throttled(request, f"shared-recovery:{link.pk}:{link.made_at.timestamp()}:{form}", render_answer)
     )

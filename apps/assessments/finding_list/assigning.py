@@ -12,7 +12,8 @@ from apps.rights import By
 from engine.errors import BadInput, Problem
 
 
-def readers(row: Finding) -> QuerySet[User]:
+def assignable_users(row: Finding) -> QuerySet[User]:
+    """Returns the active users who can see the finding."""
     in_environment = Q(has_role=True) | Q(exceptions__environment=row.target.environment_id)
     members = Member.objects.filter(in_environment, team=row.target.team_id).values("user")
     return User.objects.filter(Q(is_superuser=True) | Q(pk__in=members), is_active=True).order_by("username")
@@ -20,8 +21,8 @@ def readers(row: Finding) -> QuerySet[User]:
 
 @transaction.atomic
 def assign(row: Finding, name: object, by: By) -> None:
-    """An empty name or None removes the assignee. Raises BadInput."""
-    user = next((user for user in readers(row) if user.username == name), None)
+    """Assigns the finding to the user `name`, or to no user if that is empty. Raises BadInput."""
+    user = next((user for user in assignable_users(row) if user.username == name), None)
     if user is None and name not in ("", None):
         raise BadInput([Problem("assignee", "Select a user who can see this finding.")])
     if user == row.assignee:

@@ -21,7 +21,7 @@ PASSED = "The same fault no longer shows this"
 
 
 class Side(NamedTuple):
-    """`run` is None once it is deleted. Each figure has its name, value and tone."""
+    """The state before or after a fix. `run` is None once deleted. A figure is a name, value and tone."""
 
     name: str
     text: str
@@ -35,12 +35,12 @@ def before_and_after(row: Finding) -> list[Side]:
         return []
     runs = Run.objects.in_bulk([row.run_id, row.closed_by_id])
     old, new = runs.get(row.run_id), runs.get(row.closed_by_id)
-    return [_side("Before", row.shown, old), _side("After", _afterwards(row, new), new)]
+    return [_build_side("Before", row.shown, old), _build_side("After", _finding_after_fix(row, new), new)]
 
 
-def _afterwards(row: Finding, run: Run | None) -> Found:
-    """The finding with the run, the fault and the measurement that closed it."""
-    sentence = _what_changed(row.shown, run) if run else PASSED
+def _finding_after_fix(row: Finding, run: Run | None) -> Found:
+    """Returns the finding with the run, the fault and the measurement that closed it."""
+    sentence = _describe_improvement(row.shown, run) if run else PASSED
     found = replace(row.shown, run=str(row.closed_by_id or ""), text=f"{sentence}.")
     report = queries.report_of(row.closed_in) if row.closed_in else Report("")
     for call in (call for call in report.calls if call.dependency == found.dependency):
@@ -53,13 +53,16 @@ def _afterwards(row: Finding, run: Run | None) -> Found:
                 found.question,
                 found.journey,
             ):
-                measured = ", ".join(formats.figures(cell)) or f"journey {cell.journey} {answer.impact}"
+                measured = ", ".join(formats.cell_figures(cell)) or f"journey {cell.journey} {answer.impact}"
                 return replace(found, fault=answer.fault, text=f"{text.capitalize(measured)}.")
     return found
 
 
-def _what_changed(finding: Found, run: Run) -> str:
-    """The headline of a run that failed is about something else, since the run has closed this finding."""
+def _describe_improvement(finding: Found, run: Run) -> str:
+    """Returns a sentence on what works in the run that closed the finding.
+
+    The headline of a failed run is not used, since it is about something else.
+    """
     result = result_of(run)
     journeys = (journey for journey in result.journeys if journey.name == finding.journey)
     for effect in (e for journey in journeys for e in journey.effects if e.name == finding.effect):
@@ -68,15 +71,15 @@ def _what_changed(finding: Found, run: Run) -> str:
             return words.duplicated(effect.duplicated, effect.acknowledged, 2)
         if finding.is_about(rules.About.LOSSES) and effect.lost is not None:
             return (words.stalled if effect.stalled else words.lost)(effect.lost, effect.acknowledged)
-    rule = rules.named(finding.kind)
+    rule = rules.get_rule(finding.kind)
     if sentence := rule.when_fixed(finding.service, result):
         return sentence
     is_about_users = rule.category != rules.DATA
     return str(run.headline) if is_about_users and run.verdict == "held" and not run.assessment_id else PASSED
 
 
-def _side(name: str, found: Found, run: Run | None) -> Side:
-    """The figures of an assessment's run would include its other faults."""
+def _build_side(name: str, found: Found, run: Run | None) -> Side:
+    """Builds one side of the comparison. An assessment's run gets no figures, as it has other faults too."""
     shown = tiles(result_of(run), "") if run and not run.assessment_id else {}
     figures = [(tile.name, tile.value, tile.tone) for tile in shown.values() if tile.tone != "unknown"]
     return Side(name, found.text, run, figures, pages_charts.drawings([found]).get(found.key))

@@ -11,13 +11,16 @@ from apps.assessments.models import Finding
 from engine.assessment import wording
 
 
-def habit(path: str = "") -> Concat:
-    """Returns an expression that is equal for the rows of one habit. `path` leads from another model to its finding."""
+def habit_expression(path: str = "") -> Concat:
+    """Returns an SQL expression that is equal for findings that share one cause (a habit).
+
+    `path` leads from another model to its finding.
+    """
     kind, colon = Cast(KeyTextTransform("kind", f"{path}data"), TextField()), Value(":")
     of_service = Concat(kind, colon, KeyTextTransform("service", f"{path}data"), output_field=TextField())
     name = Case(When(In(kind, wording.habit_kinds()), then=of_service), default=F(f"{path}key"))
     return Concat(Cast(f"{path}target", TextField()), colon, name, output_field=TextField())
 
 
-def by_habit(rows: Iterable[Finding]) -> list[list[Finding]]:
+def group_by_habit(rows: Iterable[Finding]) -> list[list[Finding]]:
     return wording.by_habit(rows, lambda row: (row.target_id, wording.habit_of(row.shown)))

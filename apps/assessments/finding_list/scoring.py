@@ -16,8 +16,8 @@ from engine.assessment import rules
 COLUMNS = ("pk", "key", "state", "is_risk", "fault", "run", "sources__run", "seen_at", "service", "noticed")
 
 
-def corrected(trials: Trials) -> Trials:
-    """A fault fails while a defect that it showed is not closed. A run passes once all its findings are."""
+def apply_findings_to_trials(trials: Trials) -> Trials:
+    """Returns the trials, with a fault failed while its defect is open, and a run passed once fixed."""
     if not trials:
         return trials
     with everything():  # a score is the same for each reader
@@ -26,31 +26,31 @@ def corrected(trials: Trials) -> Trials:
         relevant = Q(service__in=trials) | Q(noticed__in=trials) | Q(run__in=runs) | Q(sources__run__in=runs)
         rows = list(stored.filter(relevant).values_list(*COLUMNS, named=True))
     unclosed = [row for row in rows if row.state != Finding.State.CLOSED]
-    fixed = _runs(rows) - _runs(unclosed)
+    fixed = _run_ids(rows) - _run_ids(unclosed)
     found = {
-        key: [_passed(t) if t.run in fixed or (t.held and t.data is False) else t for t in own]
+        key: [_as_passed_trial(t) if t.run in fixed or (t.held and t.data is False) else t for t in own]
         for key, own in trials.items()
     }
     for row in unclosed:
         if row.fault and not row.is_risk:
             for key in {row.service, row.noticed} & found.keys():
-                found[key].append(_failed(row, found[key]))
+                found[key].append(_as_failed_trial(row, found[key]))
     return found
 
 
-def _runs(rows: list[Any]) -> set[int]:
+def _run_ids(rows: list[Any]) -> set[int]:
     return {run for row in rows for run in (row.run, row.sources__run)}
 
 
-def _passed(trial: Trial) -> Trial:
-    """What had failed earns no points until a run measures it again."""
+def _as_passed_trial(trial: Trial) -> Trial:
+    """Returns the trial as passed. What had failed earns no points until a run measures it again."""
     return replace(trial, held=True, recovers=trial.recovers or None, data=trial.data or None)
 
 
-def _failed(row: Any, trials: list[Trial]) -> Trial:
-    """The newest trial of the finding's fault, as a failed one."""
+def _as_failed_trial(row: Any, trials: list[Trial]) -> Trial:
+    """Returns the newest trial of the finding's fault, marked as failed."""
     kind, age = row.key.partition(":")[0], (timezone.now() - row.seen_at).total_seconds() / 86400
-    category = rules.named(kind).category
+    category = rules.get_rule(kind).category
     same = [trial for trial in trials if row.fault in trial.faults] or [Trial(0, (), False, age)]
     newest = min(reversed(same), key=lambda trial: trial.age)
     return replace(

@@ -18,14 +18,17 @@ Kind = FindingEvent.Kind
 
 
 class ServiceScore(NamedTuple):
-    """A service that was only tested as a dependency has a time, but no points."""
+    """A service's score and its last test. One that was only tested as a dependency has no points."""
 
     score: Score
     tested_at: datetime | None
 
 
 def open_defects() -> QuerySet[Finding]:
-    """The most harmful first. `owner` is the service that must change, or the tested one if that is deleted."""
+    """Returns the open defects, the most harmful first.
+
+    `owner` is the service that must change, or the tested service if that is deleted.
+    """
     rows: QuerySet[Finding] = Finding.objects.filter(state=Finding.State.OPEN, is_risk=False)
     return rows.annotate(owner=Coalesce("service", "target"))
 
@@ -34,12 +37,12 @@ def owned_by(service: Target) -> Q:
     return Q(service=service) | Q(service=None, target=service)
 
 
-def involving(service: Target) -> Q:
+def involves_service(service: Target) -> Q:
     return Q(target=service) | Q(service=service) | Q(dependency=service) | Q(affected=service)
 
 
-def events(start: datetime, end: datetime) -> QuerySet[FindingEvent]:
-    """When defects were new, fixed or back again, the newest first."""
+def defect_events(start: datetime, end: datetime) -> QuerySet[FindingEvent]:
+    """Returns the events in which defects were new, fixed or back again, the newest first."""
     rows: QuerySet[FindingEvent] = FindingEvent.objects.filter(
         kind__in=(Kind.NEW, Kind.FIXED, Kind.BACK), finding__is_risk=False, finding__is_withdrawn=False
     )
@@ -49,14 +52,14 @@ def events(start: datetime, end: datetime) -> QuerySet[FindingEvent]:
 def service_scores(targets: Iterable[Target]) -> dict[int, ServiceScore]:
     now, scores = timezone.now(), trials.scores(targets)
     times = {pk: [] if s.age is None else [now - timedelta(days=s.age)] for pk, s in scores.items()}
-    for pk, at in tests_of(list(scores)):
+    for pk, at in times_tested(list(scores)):
         if pk in times and at:
             times[pk].append(at)
     return {pk: ServiceScore(score, max(times[pk], default=None)) for pk, score in scores.items()}
 
 
-def tests_of(keys: list[int]) -> Iterator[tuple[int, datetime | None]]:
-    """When a service was the target of a run, had a finding, or was at either end of an assessed call."""
+def times_tested(keys: list[int]) -> Iterator[tuple[int, datetime | None]]:
+    """Yields each service's key with the times of its latest run, finding and assessed calls."""
     judged = Figures.objects.filter(target=OuterRef("pk"), verdict__in=("held", "violated"))
     last_run = Subquery(judged.order_by("-run_id").values("at")[:1])
     findings = Finding.objects.filter(service=OuterRef("pk")).annotate(at=Coalesce("closed_at", "seen_at"))

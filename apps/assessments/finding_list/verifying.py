@@ -8,7 +8,7 @@ from django.utils import timezone
 
 from apps.accounts.visibility import everything
 from apps.assessments import services
-from apps.assessments.finding_list.of_runs import ORDINARY, why_not
+from apps.assessments.finding_list.of_runs import ORDINARY, why_not_passed
 from apps.assessments.finding_states import later_runs, repeats, sources
 from apps.assessments.models import Assessment, Finding, Repeat, Source
 from apps.experiments.models import Experiment
@@ -58,10 +58,10 @@ class Tests(NamedTuple):
 
 
 def tests_to_repeat(row: Finding) -> Tests:
-    """Leaves out the experiments that the user can't start. Raises Refused if nothing can verify the finding."""
+    """Returns the tests that can verify the fix and that the user can start. Raises Refused if none."""
     if row.state == Finding.State.CLOSED:
         raise Refused(f"Finding {row.pk} is already closed.")
-    known = sources.of(row)
+    known = sources.load_sources(row)
     waiting = [source for source in known if not source.cleared_at]
     startable = Experiment.objects.filter(archived=False).in_bulk([each.experiment_id for each in waiting])
     repeated = [source for source in waiting if source.experiment_id in startable]
@@ -77,7 +77,7 @@ def tests_to_repeat(row: Finding) -> Tests:
 
 
 def _needs_own_test(assessed: Source, repeated: list[Source]) -> bool:
-    """An experiment that showed the finding later may be the same test as the assessment's."""
+    """Returns whether the assessment's test must be repeated, as no later experiment covers it."""
     later = (source for source in repeated if source.seen_at > assessed.seen_at)
     return not (assessed.cleared_at or any(sources.covers(source, assessed) for source in later))
 
@@ -91,13 +91,13 @@ def _why_not_startable(row: Finding) -> str:
 def verify(
     row: Finding, by: By, confirmation: str = "", trigger: str = "hand", *, allow_data_loss: bool = False
 ) -> None:
-    """Starts no second test beside one in progress. Raises BadInput, Refused or ApprovalNeeded."""
-    if (now := verification(row)) and now.state == RUNNING:
+    """Starts the finding's tests unless one is in progress. Raises BadInput, Refused or ApprovalNeeded."""
+    if (now := latest_verification(row)) and now.state == RUNNING:
         return
     assessed, experiments = tests_to_repeat(row)
     repeat = Repeat(finding=row, versions=[each.current.pk for each in experiments if each.current])
     if not assessed:
-        repeats.start(repeat, experiments[0], str(by), trigger, confirmation)
+        repeats.start_repeat(repeat, experiments[0], str(by), trigger, confirmation)
         return
     repeat.assessment = check = services.run_again(
         row, by, confirmation, trigger, allow_data_loss=allow_data_loss
@@ -107,52 +107,54 @@ def verify(
         raise ApprovalNeeded(check.approval)
 
 
-def verification(row: Finding) -> Verification | None:
-    """Returns None until the finding's test is repeated, by the button or in any other way."""
+def latest_verification(row: Finding) -> Verification | None:
+    """Returns how the latest repeat of the finding's test stands, or None if there was none."""
     if row.state == Finding.State.CLOSED:
-        proofs = map(later_runs.proof, row.sources.exclude(trials=None))
+        proofs = map(later_runs.proof_of_fix, row.sources.exclude(trials=None))
         text = next((f"{GONE} {proof.reason}" for proof in proofs if proof.is_fixed), GONE)
         run = Run.objects.filter(pk=row.closed_by_id).first()
         return None if row.is_withdrawn else Verification(FIXED, text, run, row.closed_in)
     check = row.checks.filter(created_at__gt=row.opened_at).first()
     if check and check.active:
-        return _in_progress(row, check)
+        return _active_verification(row, check)
     waiting = row.sources.filter(cleared_at=None).values("experiment")
     runs = Run.objects.filter(ORDINARY)
     if active := runs.filter(version__experiment__in=waiting, state__in=Run.ACTIVE).last():
-        return Verification(RUNNING, _under_way(row), active)
+        return Verification(RUNNING, _progress_text(row), active)
     asked = Approval.objects.filter(state=Approval.State.ASKED, ends_at__gt=timezone.now())
     if approval := asked.filter(version__experiment__in=waiting).first():
         return Verification(WAITING, NEEDS_APPROVAL, approval=approval)
-    return _outcome(row, runs.filter(version__experiment__findings=row).first(), check)
+    return _finished_verification(row, runs.filter(version__experiment__findings=row).first(), check)
 
 
-def _unproven(row: Finding, since: datetime) -> Verification | None:
+def _unproven_verification(row: Finding, since: datetime) -> Verification | None:
     """Returns the outcome of a finding that depends on timing, if a run since then has one."""
-    for proof in map(later_runs.proof, row.sources.filter(cleared_at=None).exclude(trials=None)):
+    for proof in map(later_runs.proof_of_fix, row.sources.filter(cleared_at=None).exclude(trials=None)):
         run = Run.objects.filter(pk__in=[trial.run for trial in proof.trials[-1:]]).first()
-        if run and sources.began(run) >= since:
+        if run and sources.start_time(run) >= since:
             if not proof.passes:
                 return Verification(FOUND, STILL_THERE, run)
             return Verification(UNVERIFIED, f"{proof.summary}. {proof.reason} {STAYS_OPEN}", run)
     return None
 
 
-def _under_way(row: Finding, check: Assessment | None = None) -> str:
+def _progress_text(row: Finding, check: Assessment | None = None) -> str:
     source = row.sources.filter(cleared_at=None).first()
-    if not (source and (proof := later_runs.proof(source)).situation):
+    if not (source and (proof := later_runs.proof_of_fix(source)).situation):
         return UNDER_WAY
     if check:  # its passes are stored only at its end
         runs = services.report_of(check).clean_runs
-        proof = clean_runs.proof(
+        proof = clean_runs.build_proof(
             replace(row.shown, situation=proof.situation, trials=tuple(proof.trials)), runs
         )
-    return f"{proof.summary}. One pass may be luck, because {situations.named(proof.situation).clause}."
+    return (
+        f"{proof.summary}. One pass may be luck, because {situations.get_situation(proof.situation).clause}."
+    )
 
 
-def _in_progress(row: Finding, check: Assessment) -> Verification:
+def _active_verification(row: Finding, check: Assessment) -> Verification:
     if check.state == Assessment.State.RUNNING:
-        return Verification(RUNNING, _under_way(row, check), services.current_run(check), check)
+        return Verification(RUNNING, _progress_text(row, check), services.current_run(check), check)
     return Verification(WAITING, check.reason or NEEDS_APPROVAL, assessment=check)
 
 
@@ -166,25 +168,26 @@ def _why_unclear(row: Finding, check: Assessment) -> str:
     return "The test gave no clear result."
 
 
-def _outcome(row: Finding, run: Run | None, check: Assessment | None) -> Verification | None:
+def _finished_verification(row: Finding, run: Run | None, check: Assessment | None) -> Verification | None:
+    """Returns the outcome of the latest finished run or check of a finding that is still open."""
     checked_at = (check.finished_at if check else None) or row.seen_at
-    ran_at = max(sources.began(run), row.seen_at) if run else row.seen_at
+    ran_at = max(sources.start_time(run), row.seen_at) if run else row.seen_at
     passed = row.sources.filter(cleared_at__gt=ran_at).exclude(cleared_by=None).order_by("cleared_at").last()
     if passed and passed.cleared_at and not (check and check.created_at > passed.cleared_at):
         text = "One test has passed, but a second test also found this problem. Select Verify fix to repeat the second test."
         return Verification(UNVERIFIED, text, Run.objects.filter(pk=passed.cleared_by_id).first())
-    if unproven := _unproven(row, since=max(ran_at, check.created_at) if check else ran_at):
+    if unproven := _unproven_verification(row, since=max(ran_at, check.created_at) if check else ran_at):
         return unproven
     if check and checked_at > ran_at:
         if row.assessment_id == check.pk:
             return Verification(FOUND, STILL_THERE, assessment=check)
         return Verification(UNVERIFIED, check.reason or _why_unclear(row, check), assessment=check)
-    if run is None or sources.began(run) <= row.opened_at:
+    if run is None or sources.start_time(run) <= row.opened_at:
         return None
     if run.pk == row.run_id:
         return Verification(FOUND, STILL_THERE, run)
-    if sources.began(run) < row.seen_at:  # the run that showed it last was deleted
+    if sources.start_time(run) < row.seen_at:  # the run that showed it last was deleted
         return None
     with everything():
-        why = why_not(run, record_of(run), row) or STAYS_OPEN
+        why = why_not_passed(run, record_of(run), row) or STAYS_OPEN
     return Verification(UNVERIFIED, run.veil.text(why) if run.verdict != "unknown" else run.headline, run)

@@ -13,41 +13,47 @@ MAX_KEPT = 200  # the latest
 RELAPSE = timedelta(days=7)  # a finding that is back sooner may have been closed by luck
 
 
-def proof(source: Source) -> trials.Proof:
+def proof_of_fix(source: Source) -> trials.Proof:
+    """Returns the source's later runs, with the situation that decides how many must pass."""
     found = Found.from_dict(source.data)
     known = found.trials if source.trials is None else [Trial.from_dict(each) for each in source.trials]
-    return trials.Proof(situations.of(found), known)
+    return trials.Proof(situations.situation_needed(found), known)
 
 
 def add_passes(source: Source, passes: Iterable[Trial]) -> bool:
-    """Returns whether the fix is proven now. A run counts once, however often it is analyzed."""
-    _keep_newest_trials(source, [*proof(source).trials, *passes])
+    """Saves the passed runs, each only once, and returns whether the fix is proven now."""
+    _keep_newest_trials(source, [*proof_of_fix(source).trials, *passes])
     source.save(update_fields=["trials"])
-    return proof(source).is_fixed
+    return proof_of_fix(source).is_fixed
 
 
 def add_failure(source: Source, run: str, *, has_burst: bool) -> None:
-    """For a run that showed the same loss under another key. Earlier passes no longer count."""
-    _keep_newest_trials(source, [*proof(source).trials, Trial(run, is_shown=True, has_burst=has_burst)])
+    """Saves a run that showed the same loss under another key. Earlier passes no longer count."""
+    _keep_newest_trials(
+        source, [*proof_of_fix(source).trials, Trial(run, is_shown=True, has_burst=has_burst)]
+    )
     source.save(update_fields=["trials"])
 
 
-def forget(source: Source, run_id: int) -> None:
-    """For a run that proves nothing, perhaps only since its new analysis."""
-    known = proof(source).trials
+def forget_run(source: Source, run_id: int) -> None:
+    """Removes a run that proves nothing, perhaps only since its new analysis, from the trials."""
+    known = proof_of_fix(source).trials
     if (kept := [trial for trial in known if trial.run != str(run_id)]) != known:
         _keep_newest_trials(source, kept)
         source.save(update_fields=["trials"])
 
 
-def carry_over(earlier: Source, source: Source) -> None:
+def carry_over_trials(earlier: Source, source: Source) -> None:
     """Gives the unsaved `source` the history of the one that it replaces, unless that is long closed."""
-    before = _before_relapse(earlier, source) if earlier.cleared_at else proof(earlier)
+    before = _before_relapse(earlier, source) if earlier.cleared_at else proof_of_fix(earlier)
     if not (before and before.situation):
         return
     if source.data.get("step") != earlier.data.get("step"):  # another fault has other odds
         return
-    if proof(source).situation in ("", situations.MARGIN):  # these say nothing about the fault's moment
+    if proof_of_fix(source).situation in (
+        "",
+        situations.MARGIN,
+    ):  # these say nothing about the fault's moment
         source.data = source.data | {"situation": before.situation}
     source.trials = earlier.trials
     if source.run and source.seen_at > earlier.seen_at:
@@ -63,11 +69,11 @@ def _before_relapse(closed: Source, source: Source) -> trials.Proof | None:
         return None
     if not closed.cleared_at < source.seen_at < closed.cleared_at + RELAPSE:
         return None
-    if (before := proof(closed)).situation:
+    if (before := proof_of_fix(closed)).situation:
         return before
     found = Found.from_dict(source.data)
     # The run itself tells whether wrong data or a missing timeout depends on timing.
-    is_decided = rules.named(found.kind).category == rules.DATA or found.is_about(rules.About.TIMEOUT)
+    is_decided = rules.get_rule(found.kind).category == rules.DATA or found.is_about(rules.About.TIMEOUT)
     if is_decided or found.is_risk or found.call:
         return None
     return trials.Proof(situations.CHANCE, [Trial(str(closed.cleared_by_id))])

@@ -11,7 +11,7 @@ from engine.records.verdict import Verdict
 ONLY_THIS = "Only this finding was tested"
 
 
-def describe(assessment: Assessment, row: Finding, report: Report) -> tuple[str, Verdict]:
+def describe_outcome(assessment: Assessment, row: Finding, report: Report) -> tuple[str, Verdict]:
     """Returns the outcome in a few words, such as `Fixed`, with the verdict that it deserves."""
     if assessment.state != Assessment.State.DONE:
         return "Verify fix", Verdict.VIOLATED if report.findings else Verdict.UNKNOWN
@@ -24,16 +24,16 @@ def describe(assessment: Assessment, row: Finding, report: Report) -> tuple[str,
     if row.sources.filter(cleared_by__attempt__assessment=assessment).exists():
         return "Passed one of its tests", Verdict.UNKNOWN
     verified = Options.from_dict(assessment.options).verifies
-    proof = clean_runs.proof(
+    proof = clean_runs.build_proof(
         replace(row.shown, trials=verified.trials if verified else ()), report.clean_runs
     )
     return proof.summary if proof.situation and proof.passes else "Not tested", Verdict.UNKNOWN
 
 
-def concluded(assessment: Assessment, report: Report) -> Report:
+def with_verification_verdict(assessment: Assessment, report: Report) -> Report:
     """Returns the report of a verification with its own headline and verdict, and any other as it is."""
     if not (row := assessment.finding):
         return report
-    words, verdict = describe(assessment, row, report)
+    words, verdict = describe_outcome(assessment, row, report)
     headline = f"{words}: {row.shown.title} {row.shown.place} · {ONLY_THIS}"
     return replace(report, verdict=verdict, headline=headline, complete=verdict is not Verdict.UNKNOWN)

@@ -22,8 +22,10 @@ from engine.experiment import Experiment as Definition
 MAX_INCONCLUSIVE = 5  # from this run of an experiment on, an inconclusive run ends the verification
 
 
-def start(repeat: Repeat, experiment: Experiment, by: str, trigger: str, confirmation: str = "") -> None:
-    """Raises as `request_run`. A worker gets the run only once its `repeat` is stored."""
+def start_repeat(
+    repeat: Repeat, experiment: Experiment, by: str, trigger: str, confirmation: str = ""
+) -> None:
+    """Requests a run, and saves `repeat` before a worker can get that run. Raises as `request_run`."""
     needed = None
     with transaction.atomic():
         try:
@@ -35,17 +37,19 @@ def start(repeat: Repeat, experiment: Experiment, by: str, trigger: str, confirm
         raise needed
 
 
-def adjust(run: Run, definition: Definition) -> Definition:
-    """Returns what the worker performs."""
+def adjust_to_finding(run: Run, definition: Definition) -> Definition:
+    """Returns the experiment to perform. For Verify fix, it recreates the timing of the finding."""
     with everything():
         repeat = _find_repeat(run)
         if not (repeat and (source := _waiting_source(repeat, run))):
             return definition
         # An approval covers only the nodes that its experiment names.
-        return timing.recreating(definition, Found.from_dict(source.data), may_move=not repeat.approval_id)
+        return timing.recreate_situation(
+            definition, Found.from_dict(source.data), may_move=not repeat.approval_id
+        )
 
 
-def go_on(run: Run) -> None:
+def start_next_run(run: Run) -> None:
     """Repeats a run that was inconclusive or may have passed by luck, and else goes on to the next experiment."""
     if not (repeat := _find_repeat(run)):
         return
@@ -57,11 +61,11 @@ def go_on(run: Run) -> None:
         if _is_rolled_back(run):
             _start_next_experiment(repeat, run.requested_by, run.trigger)
         return
-    proof = later_runs.proof(source)
+    proof = later_runs.proof_of_fix(source)
     is_unproven = proof.needs_run(repeat.number) and proof.passes[0].run == str(run.pk)
     needs_run = is_unproven or (_is_inconclusive(run) and repeat.number < MAX_INCONCLUSIVE)
     if needs_run and experiment.current == run.version:
-        _start_after(repeat, experiment, run.requested_by, run.trigger, number=repeat.number + 1)
+        _start_follow_up(repeat, experiment, run.requested_by, run.trigger, number=repeat.number + 1)
 
 
 def follow_assessment(assessment: Assessment) -> None:
@@ -74,24 +78,29 @@ def follow_assessment(assessment: Assessment) -> None:
 
 
 def _start_next_experiment(repeat: Repeat, by: str, trigger: str) -> None:
-    """An experiment that was edited after the click, or has shown the finding only since then, needs a new click."""
+    """Starts the next experiment that still shows the finding and that Verify fix covered.
+
+    One that was edited after the click, or has shown the finding only since then, needs a new click.
+    """
     for source in repeat.finding.sources.filter(cleared_at=None):
         if (
             (experiment := source.experiment)
             and experiment.current
             and experiment.current.pk in repeat.versions
         ):
-            _start_after(repeat, experiment, by, trigger, number=1)
+            _start_follow_up(repeat, experiment, by, trigger, number=1)
             return
 
 
-def _start_after(last: Repeat, experiment: Experiment, by: str, trigger: str, number: int) -> None:
-    """An approval or a confirmation covers only one run."""
+def _start_follow_up(last: Repeat, experiment: Experiment, by: str, trigger: str, number: int) -> None:
+    """Starts a further run, unless the environment needs an approval or confirmation for each run."""
     if experiment.target.environment.confirmation:
         return
     # After a refusal, as by a halt, the finding says how far the runs have come.
     with suppress(EngineError), acting(by, f"finding {last.finding_id}"):
-        start(Repeat(finding=last.finding, versions=last.versions, number=number), experiment, by, trigger)
+        start_repeat(
+            Repeat(finding=last.finding, versions=last.versions, number=number), experiment, by, trigger
+        )
 
 
 def _is_inconclusive(run: Run) -> bool:
@@ -100,7 +109,7 @@ def _is_inconclusive(run: Run) -> bool:
 
 
 def _is_rolled_back(run: Run) -> bool:
-    """No further fault follows a run whose rollback is in doubt."""
+    """Returns whether each rollback was verified. No further fault follows one that is in doubt."""
     return all(fault.state == "clean" for fault in result_of(run).faults)
 
 

@@ -17,35 +17,38 @@ from engine.assessment.rules import About
 State, Kind = Finding.State, FindingEvent.Kind
 
 
-def began(run: Run) -> datetime:
-    """Orders runs. Their numbers don't, since a queued run can be overtaken."""
+def start_time(run: Run) -> datetime:
+    """Returns when the run began. This orders runs, since a queued run with a lower ID can be overtaken."""
     return run.started_at or run.created_at
 
 
-def in_reach(target: Target, involved: Sequence[Involved]) -> QuerySet[Finding]:
-    """The findings that a test of `target` may update. Evidence never crosses a team or an environment."""
+def updatable_findings(target: Target, involved: Sequence[Involved]) -> QuerySet[Finding]:
+    """Returns the findings that a test of `target` may update, all in its team and environment."""
     peers = Target.objects.filter(team=target.team_id, environment=target.environment_id)
     rows: QuerySet[Finding] = Finding.objects.filter(target__in=peers).order_by("pk")
     return rows.filter(Q(target=target) | Q(service__in=[service["key"] for service in involved]))
 
 
-def of(row: Finding) -> list[Source]:
-    """The newest first. A finding of an earlier release gets its source here."""
+def load_sources(row: Finding) -> list[Source]:
+    """Returns the finding's sources, the newest first. Creates one for a finding of an earlier release."""
     if sources := list(row.sources.select_related("experiment")):
         return sources
     same = {name: getattr(row, name) for name in ("run_id", "seen_at", "data", "involved", "fault")}
     return [row.sources.create(**same, is_assessment=True, cleared_at=row.closed_at)]
 
 
-def add(row: Finding, source: Source, assessment: Assessment | None = None) -> None:
-    """Replaces the earlier source of the same origin, and opens the finding. Both may be unsaved."""
-    others = of(row) if row.pk else []
+def add_source(row: Finding, source: Source, assessment: Assessment | None = None) -> None:
+    """Saves the source in place of an earlier one of the same origin, and opens the finding.
+
+    Both may be unsaved.
+    """
+    others = load_sources(row) if row.pk else []
     origin = source.is_assessment, source.experiment_id
     if earlier := next((s for s in others if (s.is_assessment, s.experiment_id) == origin), None):
         source.pk = earlier.pk
-        later_runs.carry_over(earlier, source)
+        later_runs.carry_over_trials(earlier, source)
     if all(s.cleared_at or s.pk == source.pk or s.seen_at <= source.seen_at for s in others):
-        _show(row, source)
+        _copy_into_finding(row, source)
     row.assessment = assessment or row.assessment
     if not row.pk or row.state == State.CLOSED:
         kind = Kind.BACK if row.pk else Kind.NEW
@@ -63,31 +66,33 @@ def add(row: Finding, source: Source, assessment: Assessment | None = None) -> N
     source.save()
 
 
-def clear(row: Finding, passed: Sequence[Source], run: Run, assessment: Assessment | None = None) -> None:
-    """Closes the finding, unless another test has shown it too and has not passed since."""
-    for source in of(row):
-        is_covered = source.seen_at < began(run) and any(covers(one, source) for one in passed)
+def clear_sources(
+    row: Finding, passed: Sequence[Source], run: Run, assessment: Assessment | None = None
+) -> None:
+    """Marks the `passed` sources as cleared, and closes the finding unless another source still shows it."""
+    for source in load_sources(row):
+        is_covered = source.seen_at < start_time(run) and any(covers(one, source) for one in passed)
         if not source.cleared_at and (source in passed or is_covered):
-            source.cleared_by, source.cleared_at = run, began(run)
+            source.cleared_by, source.cleared_at = run, start_time(run)
             source.save()
     _close_or_show_next(row, Kind.FIXED, run, assessment)
 
 
-def withdraw(row: Finding, source: Source, run: Run) -> None:
-    """A new analysis of its run no longer shows the finding."""
+def withdraw_source(row: Finding, source: Source, run: Run) -> None:
+    """Clears a source whose run no longer shows the finding after a new analysis."""
     source.cleared_at = source.seen_at
     source.save()
     _close_or_show_next(row, Kind.WITHDRAWN, run)
 
 
 def covers(passed: Source, other: Source) -> bool:
-    """Whether the other one needs no run of its own: it is the same test, or it can't run any more."""
+    """Returns whether `other` needs no run of its own: it is the same test, or it can't run any more."""
     if not other.is_assessment and (other.experiment is None or other.experiment.archived):
         return True
     one, two = Found.from_dict(passed.data), Found.from_dict(other.data)
     if passed.is_assessment == other.is_assessment or two.is_risk or two.other_cases:
         return False
-    if later_runs.proof(other).situation not in ("", later_runs.proof(passed).situation):
+    if later_runs.proof_of_fix(other).situation not in ("", later_runs.proof_of_fix(passed).situation):
         return False
     is_same_fault = (
         one.question == two.question if one.question and two.question else passed.fault == other.fault
@@ -100,7 +105,7 @@ def covers(passed: Source, other: Source) -> bool:
 
 def _close_or_show_next(row: Finding, kind: str, run: Run, assessment: Assessment | None = None) -> None:
     if waiting := row.sources.filter(cleared_at=None).first():
-        _show(row, waiting)
+        _copy_into_finding(row, waiting)
     else:
         row.state, row.closed_at, row.is_withdrawn = State.CLOSED, timezone.now(), kind == Kind.WITHDRAWN
         row.closed_in, row.closed_by = assessment, None if row.is_withdrawn else run
@@ -108,7 +113,8 @@ def _close_or_show_next(row: Finding, kind: str, run: Run, assessment: Assessmen
     row.save()
 
 
-def _show(row: Finding, source: Source) -> None:
+def _copy_into_finding(row: Finding, source: Source) -> None:
+    """Copies what the source has seen into the finding, without saving it."""
     found, keys = Found.from_dict(source.data), {each["name"]: each["key"] for each in source.involved}
     services = Target.objects.in_bulk(keys.values())
     names = found.service, found.dependency, found.affected

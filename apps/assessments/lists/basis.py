@@ -52,20 +52,20 @@ class Present:
             service_map = ServiceMap({key: row["kind"] for key, row in self._services.items()}, self._arrows)
             self.members = {entry: service_map.members(entry) for entry in entries}
             keys = {key for members in self.members.values() for key in members}
-            self._objectives = objectives.stored()
+            self._objectives = objectives.stored_objectives()
             self._nodes: dict[int | None, list[Json]] = {}
             self._read_nodes(keys)
-            self._journeys = _by_service(Journey.objects.filter(target__in=keys).values(*_OF_JOURNEYS))
+            self._journeys = _group_by_service(Journey.objects.filter(target__in=keys).values(*_OF_JOURNEYS))
 
     def _read_nodes(self, services: Iterable[int | None]) -> None:
         if unread := set(services) - self._nodes.keys():
-            found = _by_service(Node._base_manager.filter(target__in=unread).values(*_OF_NODES))
+            found = _group_by_service(Node._base_manager.filter(target__in=unread).values(*_OF_NODES))
             self._nodes |= {key: found[key] for key in unread}
 
     def objectives(self, entry: int) -> Objectives:
         return objectives.strictest(self._objectives, self.members[entry])
 
-    def of_tests(self, tests: Collection[ListedTest]) -> dict[ListedTest, Basis]:
+    def bases_of_tests(self, tests: Collection[ListedTest]) -> dict[ListedTest, Basis]:
         """Returns what a result of each test would rest on now."""
         current = current_versions(tests)
         return {test: self.of_test(test, current.get(test.experiment_id)) for test in tests}
@@ -73,7 +73,10 @@ class Present:
     def of_test(
         self, test: ListedTest, version: ExperimentVersion | None, since: datetime | None = None
     ) -> Basis:
-        """`version` is that of the test's experiment. A part that has changed after `since` is left empty."""
+        """Returns checksums of the experiment, objectives, journeys and nodes that the test rests on.
+
+        `version` is that of the test's experiment. A part that has changed after `since` is left empty.
+        """
         members = self.members[test.test_list.entry_id]
         services = _services_with_faults(version) if version else {test.service_id, test.dependency_id}
         listed = [key for key in services if key in self._services and not self._services[key]["selector"]]
@@ -86,15 +89,15 @@ class Present:
             "objectives": _checksum_of_objectives(self.objectives(test.test_list.entry_id)),
             "journeys": ""
             if _has_newer(journeys, "reset_at", since)
-            else self._of_journeys[test.test_list.entry_id],
+            else self._journey_checksums[test.test_list.entry_id],
             "nodes": "" if _has_newer(nodes, "addressed_at", since) else checksum(addresses),
-            **self._of_placement(test, version, since),
+            **self._placement_checksum(test, version, since),
         }
 
-    def _of_placement(
+    def _placement_checksum(
         self, test: ListedTest, version: ExperimentVersion | None, since: datetime | None
     ) -> Basis:
-        """A test that loses a zone rests on the zone of each node of the application, and likewise for a host."""
+        """Returns a checksum of the nodes' zones or hosts if the test loses one, or else nothing."""
         if not (kinds := _kinds_of_lost_places(test, version)):
             return {}
         nodes = [node for key in self.members[test.test_list.entry_id] for node in self._nodes[key]]
@@ -112,7 +115,7 @@ class Present:
         )
         return {"placement": checksum(sorted(placed))}
 
-    def of_map(self, entry: int) -> str:
+    def map_checksum(self, entry: int) -> str:
         """Returns a checksum of all that decides which tests chaosboard can propose for the application."""
         services = [
             (
@@ -122,10 +125,10 @@ class Present:
             )
             for key in sorted(self.members[entry])
         ]
-        return checksum([services, self._of_journeys[entry]])
+        return checksum([services, self._journey_checksums[entry]])
 
     @cached_property
-    def _of_journeys(self) -> dict[int, str]:
+    def _journey_checksums(self) -> dict[int, str]:
         return {
             entry: checksum(
                 sorted(_without_names(journey) for key in members for journey in self._journeys[key])
@@ -154,7 +157,7 @@ def first_change(then: Basis, now: Basis) -> str:
 
 
 def _checksum_of_objectives(limits: Objectives) -> str:
-    """An RPO counts only if it is set, so that the results of releases without one stay valid."""
+    """Returns a checksum that includes the RPO only if it is set, so that older results stay valid."""
     return checksum([limits.rto, limits.max_lost_writes, *([] if limits.rpo is None else [limits.rpo])])
 
 
@@ -170,7 +173,7 @@ def _places_of(node: Json) -> list[places.Place]:
     return places.places_of(EngineNode("", "", zone=node["zone"], machine=node["host"], **driver))
 
 
-def _by_service(rows: Iterable[Json]) -> dict[int | None, list[Json]]:
+def _group_by_service(rows: Iterable[Json]) -> dict[int | None, list[Json]]:
     found = defaultdict(list)
     for row in rows:
         found[row["target"]].append(row)
@@ -192,6 +195,7 @@ def _without_words(document: Json) -> Json:
 
 
 def _without_names(journey: Json) -> str:
+    """Returns the journey as JSON, with the key of each service in place of its name."""
     text = json.dumps(_without_words(journey["document"]), sort_keys=True)
     for name, key in journey["services"].items():
         text = text.replace(json.dumps(name), str(key))

@@ -38,9 +38,9 @@ def _compare(result: ListedResult, earlier: list[ListedResult]) -> tuple[bool, s
         version = f" with version {last.version}" if last.version not in ("", result.version) else ""
         return has_failed, f"{'passed' if has_failed else 'failed'} before{version}"
     if result.test.experiment_id:
-        change = changes.of_run(result.run) if result.run else None
+        change = changes.change_brought_by(result.run) if result.run else None
         return (change.worse, change.text) if change else None
     times = [each.recovery_time for each in (*earlier, result) if each.recovery_time is not None]
-    if result.recovery_time is not None and (shift := changes.of_recovery_times(times)):
+    if result.recovery_time is not None and (shift := changes.shift_in_recovery_times(times)):
         return shift.worse, FIGURES["recovery"].sentence(shift.before, shift.after)
     return None

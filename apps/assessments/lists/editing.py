@@ -35,12 +35,12 @@ def add(test_list: ListOfTests, tests: Iterable[ListedTest], by: By) -> list[Lis
         test.state, test.agreed = State.LISTED, test.needed
         test.added_at, test.removed_at = test.added_at or timezone.now(), None
         test.save(update_fields=["state", "agreed", "added_at", "removed_at"])
-    _follow_change(test_list, "added", changed, by)
+    _record_change(test_list, "added", changed, by)
     return changed
 
 
 @transaction.atomic
-def remove(test_list: ListOfTests, tests: Iterable[ListedTest], by: By) -> list[ListedTest]:
+def remove_tests(test_list: ListOfTests, tests: Iterable[ListedTest], by: By) -> list[ListedTest]:
     """Takes these tests off the list, or declines them if they are proposals. Their results stay."""
     tests = list(tests)
     listed = [test for test in tests if test.state == State.LISTED]
@@ -48,7 +48,7 @@ def remove(test_list: ListOfTests, tests: Iterable[ListedTest], by: By) -> list[
         test.removed_at = timezone.now() if test in listed else test.removed_at
         test.state = State.REMOVED
         test.save(update_fields=["state", "removed_at"])
-    _follow_change(test_list, "removed", listed, by)
+    _record_change(test_list, "removed", listed, by)
     return listed
 
 
@@ -63,7 +63,7 @@ def test_of_experiment(test_list: ListOfTests, experiment: Experiment) -> Listed
 
 
 def add_experiment(test_list: ListOfTests, experiment: Experiment, by: By) -> None:
-    """Raises Refused if the experiment is not about this application."""
+    """Adds the experiment to the list. Raises Refused if it is not about this application."""
     if why := why_foreign(test_list, experiment, basis.Present([test_list.entry_id])):
         raise Refused(f"Can't add {experiment.name}: {why}")
     add(test_list, [test_of_experiment(test_list, experiment)], by)
@@ -121,7 +121,7 @@ def save_name(test_list: ListOfTests, name: str, by: By) -> bool:
     entry.application_name = name
     Target._base_manager.filter(pk=entry.pk).update(application_name=name)
     if test_list.is_scheduled:
-        experiments.of_whole_list(entry, str(by))  # renames the schedule
+        experiments.placeholder_for_list(entry, str(by))  # renames the schedule
     record(CHANGED, KIND, str(test_list), {"name": [before, name]}, by=str(by), edited=test_list)
     return True
 
@@ -131,7 +131,7 @@ def announce_change(test_list: ListOfTests, by: By) -> None:
         follow(test_list, by)
 
 
-def _follow_change(test_list: ListOfTests, what: str, tests: Sequence[ListedTest], by: By) -> None:
+def _record_change(test_list: ListOfTests, what: str, tests: Sequence[ListedTest], by: By) -> None:
     if tests:
         with as_team_of(test_list.entry):
             titles = [test.title for test in tests]

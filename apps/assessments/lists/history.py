@@ -40,7 +40,7 @@ class Content(NamedTuple):
 
 
 class Names(NamedTuple):
-    """These are as the application's team reads them. `titles` and `services` are by key."""
+    """The names of an application as its team reads them. `titles` and `services` are by key."""
 
     application: str
     environment: str
@@ -54,7 +54,7 @@ def follow_audit_log(entry: Entry) -> None:
 
 
 def note_change() -> None:
-    """Looks at the lists once, when the transaction has ended."""
+    """Has all lists checked for changes once, after the transaction commits."""
     _has_changed.set(True)
     transaction.on_commit(_store_noted_changes, robust=True)
 
@@ -97,7 +97,7 @@ def read_present(entries: Collection[int]) -> dict[int, Content]:
     rows = ListedTest.objects.listed().filter(test_list__entry__in=list(entries)).select_related("test_list")
     tests, present = list(rows), basis.Present(entries)
     contents = {entry: Content(present.members[entry], present.objectives(entry), {}) for entry in entries}
-    for test, own in present.of_tests(tests).items():
+    for test, own in present.bases_of_tests(tests).items():
         contents[test.test_list.entry_id].bases[test] = own
     return contents
 
@@ -157,7 +157,7 @@ def contents_at(entries: Collection[int], moment: datetime) -> dict[int, Content
 
 
 def _without_later_tests(content: Content, moment: datetime) -> Content:
-    """Before the first version of a list, only the times at which its tests were added tell what was on it."""
+    """Removes the tests added after `moment`, since no version may be old enough to tell."""
     bases = {test: own for test, own in content.bases.items() if not test.added_at or test.added_at < moment}
     return content._replace(bases=bases)
 

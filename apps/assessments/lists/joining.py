@@ -28,7 +28,7 @@ from engine.assessment import Plan
 from engine.assessment.lists import results as of_tests
 from engine.assessment.reports import reporting
 from engine.assessment.result import Report
-from engine.assessment.signs.observations import observations
+from engine.assessment.signs.observations import list_observations
 
 BATCH = 200  # experiments or assessments that one call looks at
 
@@ -44,16 +44,16 @@ def follow_save(experiment: Experiment, by: By, has_changed: bool, application: 
         listed = [test for test in tests if test.state == ListedTest.State.LISTED]
         for test in tests:
             if test in moved:
-                editing.remove(test.test_list, [test], by)
+                editing.remove_tests(test.test_list, [test], by)
             elif has_changed and test in listed:
                 editing.announce_change(test.test_list, by)
         if set(listed or tests) <= set(moved):  # it has left every list that it was on
-            _join(experiment, by, application)
+            _add_to_matching_lists(experiment, by, application)
 
 
 @contextmanager
 def follow_deletion(experiment: Experiment, by: By) -> Iterator[None]:
-    """Deleting an experiment changes the lists that it was on."""
+    """Announces a change of each list that had the experiment, after the block has deleted it."""
     with everything():
         lists = [test.test_list for test in ListedTest.objects.listed().filter(experiment=experiment)]
     yield
@@ -62,7 +62,7 @@ def follow_deletion(experiment: Experiment, by: By) -> Iterator[None]:
 
 
 def follow_undo(row: Model, by: By) -> None:
-    """An experiment that comes back is on its lists again, so their schedules run it."""
+    """Puts a restored experiment back on its lists, so that their schedules run it."""
     if isinstance(row, Experiment):
         follow_save(row, by, True, None)
 
@@ -71,10 +71,10 @@ def add_to_list(application: Target, experiment: Experiment, by: By) -> None:
     editing.add_experiment(proposals.list_of(application), experiment, by)
 
 
-def _join(experiment: Experiment, by: By | None, application: Target | None = None) -> None:
-    """If several lists fit, each only gets a proposal.
+def _add_to_matching_lists(experiment: Experiment, by: By | None, application: Target | None = None) -> None:
+    """Adds the experiment to its application's list, or only proposes it if several lists fit.
 
-    So does a list with a schedule, without a user `by`, or if the user has yet to confirm a risk to data.
+    A list with a schedule also only gets a proposal, without a user `by` or if a risk to data needs confirming.
     """
     is_chosen = application and not editing.why_foreign(
         proposals.list_of(application), experiment, basis.Present([application.pk])
@@ -96,12 +96,14 @@ def _risks_data(experiment: Experiment) -> bool:
     version = experiment.current
     return bool(
         version
-        and risk.risks_to_confirm(outgoing.bound(version.to_engine(), experiment.target), experiment.target)
+        and risk.risks_to_confirm(
+            outgoing.bind_services(version.to_engine(), experiment.target), experiment.target
+        )
     )
 
 
 def _entries_of(experiment: Experiment) -> list[Target]:
-    """Returns the entries of the applications that have the experiment's service. It prefers those that it names."""
+    """Returns the entry services of the applications with the experiment's service, preferring those it names."""
     target, version = experiment.target, experiment.current
     with as_team_of(target):
         keys = entries_by_service(needed_by()).get(target.pk, set())
@@ -111,7 +113,7 @@ def _entries_of(experiment: Experiment) -> list[Target]:
 
 
 def catch_up(services: Collection[int] | None = None) -> bool:
-    """Reads the experiments and assessments that no list has yet, as many as a page or a tick has time for.
+    """Adds the experiments and assessments that no list has yet, for as long as a page or tick can wait.
 
     Returns whether there were any.
     """
@@ -123,26 +125,33 @@ def catch_up(services: Collection[int] | None = None) -> bool:
         unread = Assessment.objects.filter(scope, is_in_list=False).exclude(state__in=Assessment.ACTIVE)
         is_partial = Case(When(options__only=[], options__quick=False, finding=None, then=0), default=1)
         in_order = unread.order_by(is_partial, "-pk")  # the first of each application fills its list
-        work: list[Callable[[], None]] = [partial(_join, each, None) for each in experiments[:BATCH]]
-        work += [partial(_read_assessment, key) for key in in_order.values_list("pk", flat=True)[:BATCH]]
+        work: list[Callable[[], None]] = [
+            partial(_add_to_matching_lists, each, None) for each in experiments[:BATCH]
+        ]
+        work += [
+            partial(_store_assessment_results, key) for key in in_order.values_list("pk", flat=True)[:BATCH]
+        ]
         for read in takewhile(lambda _: time.monotonic() < deadline, work):
             with transaction.atomic():
                 read()
     return bool(work)
 
 
-def _read_assessment(key: int) -> None:
-    assessment = course.locked(key)
+def _store_assessment_results(key: int) -> None:
+    assessment = course.lock_assessment(key)
     try:
         with transaction.atomic():
             plan, tries = Plan.from_dict(assessment.plan), course.tries_of(assessment)
             report = Report.from_dict(assessment.report)
             if report.coverage_table:
                 report = replace(
-                    report, tests=tuple(of_tests.of_plan(plan, report, observations(plan, tries), tries))
+                    report,
+                    tests=tuple(
+                        of_tests.list_test_results(plan, report, list_observations(plan, tries), tries)
+                    ),
                 )
             else:  # release 0.5.0 added that table
-                report = reporting.report(plan, tries)
+                report = reporting.build_report(plan, tries)
             if assessment.steps_done:
                 results.store_assessment(assessment, plan, report)
     except DatabaseError:

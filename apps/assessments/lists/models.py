@@ -119,7 +119,7 @@ class ListedTest(models.Model):
 
     @property
     def description(self) -> str:
-        """What its fault does. An experiment has a page for that."""
+        """Returns what the test's fault does, or "" for an experiment, which has its own page."""
         return "" if self.experiment_id else selection.description_of(self.question)
 
     @property
@@ -129,7 +129,7 @@ class ListedTest(models.Model):
 
     @property
     def subject(self) -> Target | None:
-        """The service that fails."""
+        """Returns the service that fails in this test."""
         subject: Target | None = self.experiment.target if self.experiment else self.dependency
         return subject
 
@@ -140,6 +140,7 @@ class ListedTest(models.Model):
 
 
 def shown_name(service: Target | None) -> str:
+    """Returns the service's name, or a neutral one if the reader may not see it."""
     if service is None:
         return "a deleted service"
     return str(service.name) if service.pk in hidden.known().seen else hidden.neutral(service.pk)

@@ -27,13 +27,13 @@ def list_of(entry: Target) -> ListOfTests:
 
 
 def checksum_of_map(test_list: ListOfTests, present: basis.Present | None = None) -> str:
-    """Returns what `planned_for` would be now. Guard rails and settings also decide what can be tested."""
+    """Returns a checksum of the map, guard rails and settings, which decide what can be tested."""
     entry = test_list.entry
     rails = [
         getattr(entry.environment, name) for name in ("pk", "max_down", "max_duration", "allowed_faults")
     ]
     return basis.checksum(
-        [(present or basis.Present([entry.pk])).of_map(entry.pk), rails, test_list.settings]
+        [(present or basis.Present([entry.pk])).map_checksum(entry.pk), rails, test_list.settings]
     )
 
 
@@ -54,7 +54,7 @@ def place_of(test: ListedTest) -> Place:
     return Place(test.service.name, test.dependency.name, test.question)
 
 
-def store(test_list: ListOfTests, planned: Planned) -> None:
+def store_proposals(test_list: ListOfTests, planned: Planned) -> None:
     """Stores what the application's full plan says about each test, and drops the proposals that it lacks."""
     plan, involved, _ = planned
     with everything(), transaction.atomic():
@@ -77,9 +77,9 @@ def store(test_list: ListOfTests, planned: Planned) -> None:
 
 
 def _warnings_about_places(test_list: ListOfTests, planned: Planned) -> list[str]:
-    """Also says why a loss can't be tested, since no proposal shows that."""
+    """Returns the warnings about zones and hosts, and why the loss of one can't be tested."""
     with as_team_of(test_list.entry):
-        shown = veiled.shown(
+        shown = veiled.redact_value(
             {"services": [each.to_dict() for each in planned.plan.services]}, planned.involved
         )
     warnings = placement.warnings_of([Service.from_dict(each) for each in shown["services"]])
@@ -115,7 +115,7 @@ def store_tests(
         )
         if not (only_new and row.pk):
             row.pattern, row.duration, row.problem = test.pattern, test.duration, ""
-            row.needed = sorted(agreed_kills.of_steps([test.step], involved))
+            row.needed = sorted(agreed_kills.kills_in_steps([test.step], involved))
             row.warning = warning
             row.save(update_fields=_OF_PLAN if row.pk else None)
     return found
@@ -134,7 +134,7 @@ def _all_as_team_reads(
 ) -> list[str]:
     """Looks up only once which services the team sees."""
     with as_team_of(test_list.entry):
-        return [text and str(veiled.shown({"reason": text}, involved)["reason"]) for text in texts]
+        return [text and str(veiled.redact_value({"reason": text}, involved)["reason"]) for text in texts]
 
 
 def _warning_of(step: Step) -> str:

@@ -40,7 +40,9 @@ def store_assessment(assessment: Assessment, plan: Plan, report: Report) -> None
             for result in report.tests
             if (test := tests.get(proposals.key_of(result.place, assessment.involved)))
         }
-        counted = {test: result for test, result in shown.items() if _counts(result, assessment, plan)}
+        counted = {
+            test: result for test, result in shown.items() if _is_final_result(result, assessment, plan)
+        }
         ListedResult.objects.filter(assessment=assessment).exclude(test__in=list(counted)).delete()
         present = basis.Present([assessment.target_id])
         runs = Run.objects.only("started_at", "created_at").in_bulk(
@@ -48,9 +50,9 @@ def store_assessment(assessment: Assessment, plan: Plan, report: Report) -> None
         )
         for test, result in counted.items():
             run = runs.get(int(result.run or 0))
-            began = _began(run) if run else assessment.created_at
+            began = _start_time(run) if run else assessment.created_at
             text = proposals.as_team_reads(result.text, test_list, assessment.involved)
-            values = _columns(result) | {"run": run, "at": began, "text": text}
+            values = _result_columns(result) | {"run": run, "at": began, "text": text}
             first = {"version": assessment.target_version, "basis": present.of_test(test, None, began)}
             ListedResult.objects.update_or_create(
                 test=test, assessment=assessment, defaults=values, create_defaults=values | first
@@ -83,8 +85,8 @@ def _fill_first_list(
         test_list.save(update_fields=["settings"])
 
 
-def _counts(result: ResultOfTest, assessment: Assessment, plan: Plan) -> bool:
-    """Returns False while a test may still be repeated, and for a pass that covers only some of its calls."""
+def _is_final_result(result: ResultOfTest, assessment: Assessment, plan: Plan) -> bool:
+    """Returns whether to store the result: not while it may be repeated, nor a pass of only some calls."""
     if result.verdict is Verdict.UNKNOWN:
         return bool(result.run) and not assessment.active
     of_all_calls = selection.is_of_all_calls(result.question)
@@ -102,12 +104,14 @@ def store_run(run_id: int) -> None:
         if run.trigger.startswith(SEARCH) or run.started_at is None:
             return
         result = result_of(run)
-        measured = _columns(results.of_run(run.name, str(run.pk), result))
+        measured = _result_columns(results.result_of_run(run.name, str(run.pk), result))
         effects = (effect.acknowledged for journey in result.journeys for effect in journey.effects)
         measured["written"] = measured["written"] or max(
             effects, default=0
         )  # also where they may still be queued
-        values = _without_doubts(measured, certainty(run, result, measured["lost"])) | {"at": _began(run)}
+        values = _without_doubts(measured, certainty(run, result, measured["lost"])) | {
+            "at": _start_time(run)
+        }
         present = basis.Present({test.test_list.entry_id for test in tests})
         is_repeat = Repeat.objects.filter(Q(run=run) | Q(approval__run=run), number__gt=1).exists()
         for test in tests:
@@ -115,7 +119,10 @@ def store_run(run_id: int) -> None:
             if not is_member and test.state != ListedTest.State.LISTED:
                 continue  # the experiment has moved to another application
             own = values | {"text": "" if run.verdict == Verdict.HELD else _headline(run, test.test_list)}
-            first = {"version": run.target_version, "basis": present.of_test(test, run.version, _began(run))}
+            first = {
+                "version": run.target_version,
+                "basis": present.of_test(test, run.version, _start_time(run)),
+            }
             ListedResult.objects.update_or_create(
                 test=test, run=run, defaults=own, create_defaults=own | first | {"is_repeat": is_repeat}
             )
@@ -129,7 +136,7 @@ def _headline(run: Run, test_list: ListOfTests) -> str:
 
 
 def store_earlier_runs(test: ListedTest) -> None:
-    """Gives a new test the results of its experiment's runs. Their figures are read, which lack the written count."""
+    """Gives a new test the results of its experiment's earlier runs, without the count of writes."""
     figures = Figures.objects.filter(experiment=test.experiment_id).exclude(run__trigger__startswith=SEARCH)
     computed = backfill_certainty(list(figures.filter(certainty__isnull=True).values_list("run", flat=True)))
     columns = ("run", "at", "verdict", "recover", "broken", "availability", "lost_writes", "certainty")
@@ -168,7 +175,7 @@ def _columns_of_figures(figures: Json) -> Json:
 
 
 def _without_doubts(columns: Json, known: Certainty | None) -> Json:
-    """A figure that may be too low is unknown, unless it shows why the run has failed."""
+    """Returns the columns without figures that may be too low, unless these show why the run failed."""
     has_failed, certain = columns["verdict"] == Verdict.VIOLATED, dict(columns)
     if known and known["may_miss_downtime"] and not (has_failed and known["least_downtime"]):
         certain |= {"recovery_time": None, "has_recovered": True}
@@ -177,11 +184,11 @@ def _without_doubts(columns: Json, known: Certainty | None) -> Json:
     return certain
 
 
-def _columns(result: ResultOfTest) -> Json:
+def _result_columns(result: ResultOfTest) -> Json:
     figures = ("recovery_time", "has_recovered", "needed_rollback", "lost", "lost_for", "written")
     return {name: getattr(result, name) for name in figures} | {"verdict": result.verdict.value}
 
 
-def _began(run: Run) -> datetime:
+def _start_time(run: Run) -> datetime:
     began: datetime = run.started_at or run.created_at
     return began

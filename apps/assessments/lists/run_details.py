@@ -15,12 +15,12 @@ BATCH = 200  # results
 
 
 def needed_runs() -> Iterable[int]:
-    """Data retention keeps a run until its details are copied."""
+    """Returns the runs that data retention must keep until their details are copied."""
     runs: Iterable[int] = ListedResult.objects.filter(MISSING).values_list("run", flat=True)
     return runs
 
 
-def catch_up() -> None:
+def copy_missing_details() -> None:
     """Copies the details of some runs of earlier releases, and of runs from before their test."""
     store_missing(ListedResult._base_manager.all(), BATCH)
 

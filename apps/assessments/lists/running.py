@@ -28,7 +28,7 @@ def propose(test_list: ListOfTests, by: By) -> Planned:
         asked = test_list.tests.filter(state=ListedTest.State.LISTED).values_list("question", flat=True)
         options = replace(test_list.options, also=tuple(sorted(set(asked) - {""})))
     planned = services.prepare(test_list.entry, options, by)
-    proposals.store(test_list, planned)
+    proposals.store_proposals(test_list, planned)
     return planned
 
 
@@ -45,7 +45,7 @@ def prepare(test_list: ListOfTests, by: By, chosen: Sequence[int] | None = None)
         steps, skipped, keys = _plan_experiments(test_list, tests, planned.operator)
         keys |= {key for test in questions for key in (test.service_id, test.dependency_id)}
         agreed = {token for test in questions for token in test.agreed}
-        plan = agreed_kills.limited(planned, agreed, AGREE).plan
+        plan = agreed_kills.limit_to_agreed(planned, agreed, AGREE).plan
         plan = selection.narrow_plan(plan, list(map(proposals.place_of, questions)), steps, skipped)
         involved = [_with_experiments(service, tests) for service in _with_services(planned.involved, keys)]
         return Planned(plan, involved, planned.operator)
@@ -89,7 +89,7 @@ def find_risks(tests: Iterable[ListedTest]) -> list[risk.Risk]:
         found
         for version in basis.current_versions(runnable).values()
         for found in risk.risks_to_confirm(
-            outgoing.bound(version.to_engine(), version.experiment.target), version.experiment.target
+            outgoing.bind_services(version.to_engine(), version.experiment.target), version.experiment.target
         )
     ]
 

@@ -24,7 +24,10 @@ RECENT = 6  # results of each test that are read
 
 @dataclass(frozen=True)
 class StateOfTest:
-    """`result` is the latest one with a verdict. `recent` are the latest of any kind, oldest first, if they were read."""
+    """A test with its state. `result` is the latest with a verdict, and `recent` the latest of any kind.
+
+    `recent` has the oldest first, and is empty unless it was read.
+    """
 
     test: ListedTest
     state: str
@@ -60,7 +63,9 @@ class Version(NamedTuple):
     last_at: datetime
 
 
-def of_tests(tests: Iterable[ListedTest], version: str = "", recent: int = RECENT) -> list[StateOfTest]:
+def states_of_tests(
+    tests: Iterable[ListedTest], version: str = "", recent: int = RECENT
+) -> list[StateOfTest]:
     """Returns the present state of each test, with a fixed number of queries. Each must have its `test_list` loaded.
 
     With `version`, only the results of that version count, and no later version outdates them.
@@ -68,28 +73,30 @@ def of_tests(tests: Iterable[ListedTest], version: str = "", recent: int = RECEN
     if not (tests := list(tests)):
         return []
     return _find_states(
-        basis.Present({test.test_list.entry_id for test in tests}).of_tests(tests), version, recent=recent
+        basis.Present({test.test_list.entry_id for test in tests}).bases_of_tests(tests),
+        version,
+        recent=recent,
     )
 
 
-def of_applications(entries: Iterable[int], version: str = "") -> dict[int, list[StateOfTest]]:
+def states_by_application(entries: Iterable[int], version: str = "") -> dict[int, list[StateOfTest]]:
     """Returns the present states of the listed tests, by the key of each application's entry service."""
     tests = ListedTest.objects.listed().filter(test_list__entry__in=list(entries)).select_related("test_list")
-    return _by_entry(of_tests(tests, version))
+    return _group_by_entry(states_of_tests(tests, version))
 
 
-def at_moment(entries: Collection[int], moment: datetime) -> dict[int, ApplicationAtMoment]:
+def applications_at(entries: Collection[int], moment: datetime) -> dict[int, ApplicationAtMoment]:
     """Returns the tests that each application had at this moment, each in the state that it had then."""
     contents = history.contents_at(entries, moment)
     bases = {test: own for content in contents.values() for test, own in content.bases.items()}
-    found = _by_entry(_find_states(bases, moment=moment))
+    found = _group_by_entry(_find_states(bases, moment=moment))
     return {
         entry: ApplicationAtMoment(content.members, content.objectives, found[entry])
         for entry, content in contents.items()
     }
 
 
-def _by_entry(states: Iterable[StateOfTest]) -> dict[int, list[StateOfTest]]:
+def _group_by_entry(states: Iterable[StateOfTest]) -> dict[int, list[StateOfTest]]:
     found = defaultdict(list)
     for state in states:
         found[state.test.test_list.entry_id].append(state)
@@ -102,12 +109,15 @@ def _find_states(
     moment: datetime | None = None,
     recent: int = 0,
 ) -> list[StateOfTest]:
-    """`bases` says what each test rested on at the `moment`, which is now unless it is given."""
+    """Returns each test's state at the `moment`, or now. `bases` has what each test rested on then."""
     if not bases:
         return []
     results = _results_before(moment).filter(test__in=[test.pk for test in bases])
     results = results.filter(version=version) if version else results
-    latest, decided = _newest(results, recent), _newest(results.exclude(verdict=Verdict.UNKNOWN), 1)
+    latest, decided = (
+        _newest_results(results, recent),
+        _newest_results(results.exclude(verdict=Verdict.UNKNOWN), 1),
+    )
     versions = {} if version else versions_of({test.test_list_id for test in bases}, moment)
     then = min(moment, timezone.now()) if moment else timezone.now()
 
@@ -154,13 +164,13 @@ class Tally(NamedTuple):
 
     @property
     def pill(self) -> str:
-        """The color of the worst state."""
+        """Returns the color of the worst state."""
         counts = {FAILED: self.failed, OUTDATED: self.outdated, NEVER_RUN: self.never_run}
         return PILLS[next((state for state, number in counts.items() if number), PASSED)]
 
     @property
     def others(self) -> str:
-        """`1 failed · 2 never run`."""
+        """Returns the counts of the tests that have not passed, as in `1 failed · 2 never run`."""
         counts = zip(self[1:], (FAILED, OUTDATED, NEVER_RUN), strict=True)
         return " · ".join(f"{number:,} {WORDS[state].lower()}" for number, state in counts if number)
 
@@ -170,8 +180,8 @@ def tally(states: Sequence[StateOfTest]) -> Tally:
     return Tally(*(counts[state] for state in WORDS))
 
 
-def _newest(results: QuerySet[ListedResult], number: int) -> dict[int, list[ListedResult]]:
-    """Returns so many of each test's newest results, oldest first."""
+def _newest_results(results: QuerySet[ListedResult], number: int) -> dict[int, list[ListedResult]]:
+    """Returns the newest `number` results of each test, oldest first."""
     rank = Window(RowNumber(), partition_by="test", order_by=[F("at").desc(), F("pk").desc()])
     ranked = results.order_by().annotate(rank=rank).filter(rank__lte=number)
     keys = list(ranked.values_list("pk", flat=True)) if number else []

@@ -3,7 +3,7 @@
 from typing import NamedTuple
 
 from engine.assessment.result import Cell, Report
-from engine.assessment.wording import ranged
+from engine.assessment.wording import format_figure
 from engine.formats import text
 
 
@@ -15,12 +15,20 @@ class Call(NamedTuple):
 
 
 def calls(report: Report) -> list[Call]:
+    """Returns a row for each cell of the report's matrix that has measured calls or timeouts."""
     return [
-        Call(cell, ranged(cell, "calls", "{:,g}".format), _timeout(cell), ranged(cell, "connect_timeout"))
+        Call(
+            cell,
+            format_figure(cell, "calls", "{:,g}".format),
+            _timeout_text(cell),
+            format_figure(cell, "connect_timeout"),
+        )
         for cell in report.matrix
         if any((cell.calls, cell.usual_calls, cell.timeout, cell.waited, cell.connect_timeout))
     ]
 
 
-def _timeout(cell: Cell) -> str:
-    return ranged(cell, "timeout") or (f"None within {text.seconds(cell.waited)}" if cell.waited else "")
+def _timeout_text(cell: Cell) -> str:
+    return format_figure(cell, "timeout") or (
+        f"None within {text.seconds(cell.waited)}" if cell.waited else ""
+    )

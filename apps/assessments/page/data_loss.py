@@ -10,13 +10,13 @@ from engine.assessment.plans.data_loss import ALLOW, NeedsConsent
 
 
 def has_risks(plan: Plan) -> bool:
-    """Returns whether the checkbox changes this plan."""
+    """Returns whether the checkbox *Allow data loss* changes this plan."""
     gaps = (*plan.not_tested, *plan.refused_restarts)
     is_left_out = any(gap.action == ALLOW for gap in gaps)
     return is_left_out or any(step.may_lose_data for step in (*plan.steps, *plan.repairs))
 
 
-def question(request: HttpRequest, error: NeedsConsent, back: str) -> HttpResponse:
+def render_consent_page(request: HttpRequest, error: NeedsConsent, back: str) -> HttpResponse:
     """Returns a page that sends the same form again, with the consent."""
     fields = [(name, value) for name, value in request.POST.items() if name != "csrfmiddlewaretoken"]
     context = {"why": error.why, "fields": fields, "back": back}

@@ -29,7 +29,8 @@ class Listing(NamedTuple):
     trace_url: str
 
 
-def listing(excerpt: Excerpt, location: str | None = None) -> Listing:
+def build_listing(excerpt: Excerpt, location: str | None = None) -> Listing:
+    """Splits an excerpt into stretches: the service's own frames, plain lines, and lines to fold."""
     lines = excerpt.text.splitlines() or [""]
     trace = stack_traces.read(excerpt.text) if excerpt.type in ("log", "stack") else None
     places = [f"{frame.file}:{frame.line}" for frame in trace.frames if frame.is_own] if trace else []
@@ -54,15 +55,15 @@ def listing(excerpt: Excerpt, location: str | None = None) -> Listing:
     )
 
 
-def _as_printed(file: str) -> str:
-    """The JVM prints a file without the folders of its package."""
+def _file_as_printed(file: str) -> str:
+    """Returns the file as a stack trace shows it. The JVM leaves out the folders of its package."""
     return file.rpartition("/")[2] if file.endswith((".java", ".kt", ".scala", ".groovy", ".clj")) else file
 
 
 def _own_lines(lines: Sequence[str], places: Sequence[str]) -> set[int]:
-    """The indexes of the lines that name a `file:line` of `places`, and of the source that Python prints below."""
+    """Returns the indexes of the lines that name a `file:line` of `places`, with Python's source below."""
     patterns = [
-        rf'(?<![\w.-]){re.escape(_as_printed(file))}(?::|\(|", line | on line ){re.escape(number)}\b'
+        rf'(?<![\w.-]){re.escape(_file_as_printed(file))}(?::|\(|", line | on line ){re.escape(number)}\b'
         for file, _, number in (place.rpartition(":") for place in places)
     ]
     named = re.compile("|".join(patterns) or "(?!)")

@@ -24,11 +24,11 @@ class Row(NamedTuple):
 
 
 def failures(assessment: Assessment, report: Report, linked: Collection[str] = ()) -> dict[str, object]:
-    """`linked` are the runs that the reader can open."""
+    """Returns the context of a store's table of failures. `linked` are the runs that the reader can open."""
     if not report.store:
         return {}
-    rows, (place, live_url) = [], _running(assessment)
-    listed = ((group, *each) for group, own in words.grouped(report.store) for each in own)
+    rows, (place, live_url) = [], _active_question(assessment)
+    listed = ((group, *each) for group, own in words.group_rows(report.store) for each in own)
     for group, row, (failure, *figures, result) in listed:
         url = reverse("runs:report", args=[row.run]) if row.run in linked else ""
         if place == (row.question, bool(row.option)):
@@ -40,13 +40,13 @@ def failures(assessment: Assessment, report: Report, linked: Collection[str] = (
     return {
         "failures": rows,
         "failure_columns": words.COLUMNS,
-        "tested_with": words.conditions(report.store),
+        "tested_with": words.describe_conditions(report.store),
         "is_only_store": plan_of(assessment).is_only_of_store,
     }
 
 
-def _running(assessment: Assessment) -> tuple[tuple[str, bool] | None, str]:
-    """Returns the question of the active run with whether it is a repeat, and the run's address.
+def _active_question(assessment: Assessment) -> tuple[tuple[str, bool] | None, str]:
+    """Returns the question of the active run with whether it is a repeat, and the run's URL.
 
     The run of a stopped assessment does not count, because that page no longer updates itself.
     """

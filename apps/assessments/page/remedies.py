@@ -11,7 +11,7 @@ from apps.targets.names import keys_in
 from engine.assessment import NotTested
 from engine.assessment.plan_parts import DEPENDENCY, DRIVER, JOURNEY, SETTINGS
 from engine.assessment.plans import data_loss
-from engine.assessment.wording import Gaps, by_remedy
+from engine.assessment.wording import Gaps, group_by_remedy
 
 TABS = {DRIVER: "general", SETTINGS: "connection", DEPENDENCY: "dependencies"}  # of a service's form
 
@@ -26,7 +26,7 @@ class Explanation(NamedTuple):
     reasons: list[tuple[str, list[str], dict[str, list[str]]]]  # each with its tests, and those by place
 
 
-def explained(group: Gaps) -> Explanation:
+def explain_gaps(group: Gaps) -> Explanation:
     """Names the tests beside each reason, and says only once that several tests can destroy data."""
     has_lead = group.action == data_loss.ALLOW and len(group.reasons) > 1
     reasons = [
@@ -41,17 +41,22 @@ def explained(group: Gaps) -> Explanation:
 
 
 def remedies(rows: Sequence[NotTested], entry: Target | None) -> list[tuple[Gaps, list[Button]]]:
-    """An assessment from a terminal has no stored `entry`, and so no buttons."""
+    """Groups the untested failures by remedy, each with its buttons. Without an `entry`, there are none.
+
+    An assessment from a terminal has no stored `entry`.
+    """
     if entry is None:
-        return [(group, []) for group in by_remedy(rows)]
+        return [(group, []) for group in group_by_remedy(rows)]
     others = {gap.service for gap in rows if gap.action in TABS} - {entry.name}
     keys = keys_in(entry.environment.name, others) | {entry.name: entry.pk}
     remote = access.remote_services(entry) if any(gap.action == DRIVER for gap in rows) else {}
     names = {row.name for row in remote}
-    return [(group, list(_buttons(group, entry, keys, names))) for group in by_remedy(rows)]
+    return [(group, list(_remedy_buttons(group, entry, keys, names))) for group in group_by_remedy(rows)]
 
 
-def _buttons(group: Gaps, entry: Target, keys: Mapping[str, int], remote: set[str]) -> Iterator[Button]:
+def _remedy_buttons(
+    group: Gaps, entry: Target, keys: Mapping[str, int], remote: set[str]
+) -> Iterator[Button]:
     if group.action == JOURNEY and entry.kind == "http":
         yield Button("Add journey", f"{reverse('journeys:add')}?service={entry.pk}")
     elif tab := TABS.get(group.action):

@@ -12,6 +12,7 @@ from engine.target.connection import Connection
 
 
 def store_choices(target: Target) -> dict[str, object]:
+    """Returns the context of the options that only a store's plan has, or {} for other services."""
     connection = build(Connection, target.connection)  # the nodes would cost queries, and don't matter yet
     if not of_store.is_store(store := EngineTarget(target.name, (), kind=target.kind, connection=connection)):
         return {}
@@ -23,5 +24,5 @@ def store_choices(target: Target) -> dict[str, object]:
         "has_locks": has_locks,
         "like_noun": noun,
         "like_names": names,
-        "takes_command": failover_command.suits(store),
+        "takes_command": failover_command.can_identify_server(store),
     }

@@ -20,8 +20,8 @@ class Testable(NamedTuple):
     others: int  # failures whose remedy is under *Not tested*
 
 
-def testable(plan: Plan) -> Testable:
-    """A quick assessment or a selection counts as the whole plan, since its other steps can be tested too."""
+def count_testable(plan: Plan) -> Testable:
+    """Counts the failures that the full plan can test, and the others by what they need."""
     whole = plan.full or plan
     planned = sum(len(step.asked) for step in whole.steps if step.document["faults"])
     actions = Counter(gap.action for gap in whole.not_tested if gap.question)

@@ -13,7 +13,7 @@ from engine.judge.result_parts import traced_calls
 
 
 class CallFinding(NamedTuple):
-    """`row` is None until the assessment ends or waits."""
+    """A finding that a single failed call has shown. `row` is None until the assessment ends or waits."""
 
     finding: result.Finding
     row: Finding | None
@@ -34,7 +34,7 @@ def verify_command(entry: str, key: str) -> str:
 
 
 def call_links(found: Iterable[CallFinding]) -> dict[tuple[str, str], str]:
-    """The first finding wins a cell that showed several."""
+    """Returns the link from each cell of the table of calls to its first finding."""
     return {
         cell: each.row.get_absolute_url() if each.row else f"#{each.anchor}"
         for each in reversed(list(found))

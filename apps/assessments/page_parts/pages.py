@@ -29,8 +29,8 @@ class Card(NamedTuple):
     calls: Sequence["Card"] = ()  # of its habit, itself first; empty for a single one
 
 
-def cards(assessment: Assessment, charts: int = pages_charts.MAX_CHARTS) -> list[Card]:
-    """The worst first, but open findings before accepted and closed ones."""
+def finding_cards(assessment: Assessment, charts: int = pages_charts.MAX_CHARTS) -> list[Card]:
+    """Returns a card for each finding: the worst first, and open ones before accepted and closed ones."""
     found = sorted(services.findings_of(assessment), key=lambda pair: not is_open(pair[1]))
     drawn = pages_charts.drawings((finding for finding, _ in found), charts, is_public=assessment.is_public)
     return make_cards(found, drawn)
@@ -46,8 +46,8 @@ def make_cards(
     ]
 
 
-def by_habit(every: Sequence[Card]) -> list[Card]:
-    """Returns the first card of each habit, with the others in it."""
+def group_cards_by_habit(every: Sequence[Card]) -> list[Card]:
+    """Returns one card for each group of findings with the same cause (a habit), with the others in it."""
     habits = wording.by_habit(every, lambda card: wording.habit_of(card.finding))
     return [own[0]._replace(calls=own) if len(own) > 1 else own[0] for own in habits]
 
@@ -57,7 +57,7 @@ def is_open(row: Finding | None) -> bool:
 
 
 def fixed_since(every: Sequence[Card]) -> dict[str, result.Report | None]:
-    """By the key of each closed finding, the report of the assessment that closed it, if one did."""
+    """Returns the key of each closed finding, with the report of the assessment that closed it, if any."""
     closed = {
         c.finding.key: c.row.closed_in_id for c in every if c.row and c.row.state == Finding.State.CLOSED
     }
@@ -65,8 +65,8 @@ def fixed_since(every: Sequence[Card]) -> dict[str, result.Report | None]:
     return {key: services.report_of(later[pk]) if pk in later else None for key, pk in closed.items()}
 
 
-def progress(assessment: Assessment) -> dict[str, object]:
-    """What changes every few seconds. `seen` changes with all else on the page."""
+def progress_context(assessment: Assessment) -> dict[str, object]:
+    """Returns the context of the part that updates every few seconds. `seen` changes with the rest."""
     steps, run = services.progress_of(assessment), services.current_run(assessment)
     state = [assessment.state, assessment.reason, assessment.report, run and run.pk]
     return {
@@ -74,13 +74,13 @@ def progress(assessment: Assessment) -> dict[str, object]:
         "steps": [row for row in steps if row.runs or not pages_plan.is_tipping(row.step)],
         "run": run,
         "activity": run and page.activity.activity(run),
-        "left": (left := page.estimate(assessment)) and estimates.about(left),
+        "left": (left := page.estimate_seconds_left(assessment)) and estimates.format_estimate(left),
         "seen": blake2b(orjson.dumps(state), digest_size=8).hexdigest(),
     }
 
 
 def live_calls(assessment: Assessment, run: Run) -> dict[str, object]:
-    """The table of the run that fails each call, as far as it is filled."""
+    """Returns the context of the table that fills while a run fails each call."""
     return {
         "assessment": assessment,
         "tracing": True,
@@ -89,7 +89,7 @@ def live_calls(assessment: Assessment, run: Run) -> dict[str, object]:
     }
 
 
-def _single_calls(assessment: Assessment, report: result.Report, every: Sequence[Card]) -> dict[str, object]:
+def _calls_context(assessment: Assessment, report: result.Report, every: Sequence[Card]) -> dict[str, object]:
     found = page.traced.call_findings(assessment.target.label, ((card.finding, card.row) for card in every))
     run = page.traced.tracing_run(assessment)
     return {
@@ -102,25 +102,25 @@ def _single_calls(assessment: Assessment, report: result.Report, every: Sequence
     }
 
 
-def _linked(assessment: Assessment, every: Sequence[Card]) -> set[str]:
-    """The runs that can be opened, its own and those of fixes. A report also names deleted ones, and other teams'."""
+def _openable_runs(assessment: Assessment, every: Sequence[Card]) -> set[str]:
+    """Returns the runs of the assessment and of its fixes that still exist and that the reader may see."""
     keys = [assessment.pk, *(card.row.closed_in_id for card in every if card.row)]
     return set(map(str, Run.objects.filter(attempt__assessment__in=keys).values_list("pk", flat=True)))
 
 
-def context(assessment: Assessment) -> dict[str, object]:
+def page_context(assessment: Assessment) -> dict[str, object]:
     report, waits = services.report_of(assessment), assessment.state == Assessment.State.WAITING
     waits = waits and not has_answered(assessment, services.current_run(assessment))
-    plan, every = services.plan_of(assessment), cards(assessment)
+    plan, every = services.plan_of(assessment), finding_cards(assessment)
     fixed, remaining = fixed_since(every), page.remaining_steps(assessment)
     ahead = tuple(remaining or page.open_steps(assessment))
-    linked = _linked(assessment, every)
+    linked = _openable_runs(assessment, every)
     return {
-        **progress(assessment),
-        **pages_plan.context(replace(plan, steps=ahead)),
+        **progress_context(assessment),
+        **pages_plan.plan_context(replace(plan, steps=ahead)),
         **page.failures(assessment, report, linked),
-        **_single_calls(assessment, report, every),
-        "span": page.span(assessment, ahead),
+        **_calls_context(assessment, report, every),
+        "span": page.duration_in_words(assessment, ahead),
         "is_selection": bool(remaining) and not plan.time_limit,
         "remaining": len(remaining),
         "summary": wording.summary(report),
@@ -129,13 +129,14 @@ def context(assessment: Assessment) -> dict[str, object]:
         "target": assessment.target,
         "report": report,
         "untested": plan.not_tested if assessment.active else report.not_tested,
-        "cards": by_habit(every),
-        "defects": by_habit([card for card in every if not card.finding.is_risk]),
+        "cards": group_cards_by_habit(every),
+        "defects": group_cards_by_habit([card for card in every if not card.finding.is_risk]),
         "risks": [card for card in every if card.finding.is_risk],
-        "matrix": pages_matrix.rows(report, fixed),
+        "matrix": pages_matrix.matrix_rows(report, fixed),
         "restarted": [step.service for step in plan.repairs if step.warning and not step.only_after],
         "linked": linked,
-        "outcome": assessment.finding and outcomes.describe(assessment, assessment.finding, report)[0],
+        "outcome": assessment.finding
+        and outcomes.describe_outcome(assessment, assessment.finding, report)[0],
         "closed": assessment.closed_findings.all(),
         "restartable": services.restartable(assessment) if waits else (),
         "is_repeated": assessment.finding_id is None

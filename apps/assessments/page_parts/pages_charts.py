@@ -29,8 +29,8 @@ class Drawing(NamedTuple):
 
 
 def has_chart(finding: Finding) -> bool:
-    """No chart has the requests whose single call failed, or what the table of a store shows."""
-    return finding.question != CALLS and not questions.named(finding.question).of_cluster
+    """Returns whether the finding can be drawn. Those of single calls and of stores have tables instead."""
+    return finding.question != CALLS and not questions.get_question(finding.question).of_cluster
 
 
 def drawings(
@@ -45,7 +45,7 @@ def drawings(
     for pk, run in runs.items():
         run.is_public = is_public
         result = contents.report(run)
-        intervals = list(outgoing_calls.of_calling_journeys(contents.intervals(run), result))
+        intervals = list(outgoing_calls.rescale_calls_per_pass(contents.intervals(run), result))
         tones = service_tones | {result.target: colors.tone(run.target_id)}
         for finding in first:
             if finding.run == str(pk) and (drawing := draw_finding(finding, result, intervals, tones)):
@@ -56,11 +56,11 @@ def drawings(
 def draw_finding(
     finding: Finding, result: Result, intervals: Sequence[Interval], tones: Mapping[str, str]
 ) -> Drawing | None:
-    """Where the run has no counts of calls, the journeys themselves show the finding."""
-    faults, start, end = _window(finding, result)
+    """Draws the finding's chart in two widths. Falls back to availability if the run lacks its data."""
+    faults, start, end = _fault_window(finding, result)
     name = f"{finding.dependency}: {fault_name(finding.question) or ', '.join(finding.fault_kinds)}"
     ids = {fault.id for fault in faults}
-    labels = _labels(finding, result)
+    labels = _line_labels(finding, result)
     owners = {labels[p.probe]: p.service or result.target for p in result.probes if p.probe in labels}
     owners |= {f"to {calls.to}": calls.to for calls in result.calls}
     draw = partial(
@@ -71,7 +71,7 @@ def draw_finding(
         services=labels,
         tones={line: tones.get(service, "muted") for line, service in owners.items()},
         marks=[row for row in journeys.marks(result) if start <= row.mark.at < end or row.mark.fault in ids],
-        delays=_delays(result, start, end),
+        delays=_delay_lines(result, start, end),
         start=start,
     )
     for key in (finding.chart, kinds.AVAILABILITY):
@@ -81,7 +81,7 @@ def draw_finding(
     return None
 
 
-def _delays(result: Result, start: float, end: float) -> list[Trace]:
+def _delay_lines(result: Result, start: float, end: float) -> list[Trace]:
     """Returns a line for each data check, by the time at which each write was sent."""
     return [
         Trace(
@@ -96,7 +96,7 @@ def _delays(result: Result, start: float, end: float) -> list[Trace]:
 
 
 def _title(chart: Chart, finding: Finding, result: Result) -> str:
-    """A finding counts the calls of one journey, and its chart those of all that may call the dependency."""
+    """Returns the chart's title. It says if the calls are a mean, since a finding counts only one journey."""
     if chart.key == kinds.MARKS:
         return "Requests with wrong data"
     if chart.key != kinds.CALLS or chart.unit:
@@ -106,8 +106,8 @@ def _title(chart: Chart, finding: Finding, result: Result) -> str:
     return "Calls per request" + (f", mean of {len(callers)} journeys" if len(callers) > 1 else "")
 
 
-def _window(finding: Finding, result: Result) -> tuple[list[Fault], float, float]:
-    """The finding's fault with all its pulses, and the time from shortly before it until the first fault after its end."""
+def _fault_window(finding: Finding, result: Result) -> tuple[list[Fault], float, float]:
+    """Returns the pulses of the finding's fault, and the time from just before it until the next fault."""
     step = finding.fault.partition(".")[0]
     own = [fault for fault in result.faults if fault.id.partition(".")[0] == step] or list(result.faults)
     began = min((fault.injected_at for fault in own), default=0.0)
@@ -118,12 +118,15 @@ def _window(finding: Finding, result: Result) -> tuple[list[Fault], float, float
     return own, max([began - LEAD, 0.0, *earlier]), min(later, default=float("inf"))
 
 
-def _labels(finding: Finding, result: Result) -> dict[str, str]:
-    """The journeys, those that suffered first. Health checks are drawn where they are the finding, or all there is."""
+def _line_labels(finding: Finding, result: Result) -> dict[str, str]:
+    """Returns the labels of the lines to draw, by probe: the journeys, the affected one first.
+
+    Health checks are drawn if they are the finding, or if there are no journeys.
+    """
     labels = contents.probe_labels(result)
     names = sorted((journey.name for journey in result.journeys), key=lambda name: name != finding.journey)
     shown = {name: labels.get(name, f"Journey {name}") for name in names}
-    if rules.named(finding.kind).charts_health:
+    if rules.get_rule(finding.kind).charts_health:
         checks = (
             p for p in result.probes if not p.journey and (p.service or result.target) == finding.service
         )

@@ -35,8 +35,8 @@ class Row(NamedTuple):
     tiles: list[Tile]
 
 
-def rows(report: Report, fixed: Mapping[str, Report | None] | None = None) -> list[Row]:
-    """`fixed` has the keys of closed findings, each with the report that closed it, if an assessment did."""
+def matrix_rows(report: Report, fixed: Mapping[str, Report | None] | None = None) -> list[Row]:
+    """Returns a row for each dependency. `fixed` has the closed findings' keys, with the closing reports."""
     strengths = {(a.service, a.dependency): strength(a.declared, a.measured) for a in report.arrows}
     cells = {(cell.journey, cell.service, cell.dependency): cell for cell in report.matrix}
     return [
@@ -45,7 +45,7 @@ def rows(report: Report, fixed: Mapping[str, Report | None] | None = None) -> li
             service,
             strengths.get((service, dependency), ""),
             [
-                _tile(journey, cells.get((journey, service, dependency)), report, fixed or {})
+                _build_tile(journey, cells.get((journey, service, dependency)), report, fixed or {})
                 for journey in report.journeys
             ],
         )
@@ -54,7 +54,7 @@ def rows(report: Report, fixed: Mapping[str, Report | None] | None = None) -> li
 
 
 def strength(declared: str, measured: str) -> str:
-    """How much a caller needs a dependency; "" where that is neither measured nor declared."""
+    """Returns how much a caller needs a dependency, or "" if that is neither measured nor declared."""
     if declared != OPTIONAL:
         return measured
     return "hard, marked optional" if measured == HARD else measured or "marked optional"
@@ -66,33 +66,42 @@ def fault_name(question: str) -> str:
     return "single calls fail" if question == CALLS else question.replace("-", " ")
 
 
-def _tile(journey: str, cell: Cell | None, report: Report, fixed: Mapping[str, Report | None]) -> Tile:
+def _build_tile(journey: str, cell: Cell | None, report: Report, fixed: Mapping[str, Report | None]) -> Tile:
+    """Returns the tile of one journey and dependency. If its defects are fixed, it shows the later result."""
     if cell is None:
         return Tile(journey, *UNTESTED)
-    label, defects = wording.label(cell, report, fixed), wording.defects_of(cell, report)
+    label, defects = wording.cell_label(cell, report, fixed), wording.defects_of(cell, report)
     closed = [finding for finding in defects if finding.key in fixed]
     titles = ", ".join(finding.title for finding in closed)
     if closed and closed == defects:
         later = fixed[closed[0].key]
         again = later.cell(journey, cell.service, cell.dependency) if later else None
         is_measured = later and again and again.impact in IMPACTS and not wording.defects_of(again, later)
-        tile = _tile(journey, again, later, {}) if later and is_measured else Tile(journey, *label)
+        tile = _build_tile(journey, again, later, {}) if later and is_measured else Tile(journey, *label)
         return tile._replace(fixed=titles)
     if cell.impact not in IMPACTS:
         if defects or not cell.answers:
             return Tile(journey, *label, next((finding.run for finding in defects), ""), fixed=titles)
-        return Tile(journey, *label, cell.answers[0].run, f"only {_faults(cell.answers)}")
+        return Tile(journey, *label, cell.answers[0].run, f"only {_fault_names(cell.answers)}")
     worst = () if cell.impact == UNAFFECTED else [a for a in cell.answers if a.impact == cell.impact]
     run = next((finding.run for finding in defects if finding not in closed), cell.run)
     if run != cell.run:  # the figures of its recovery are not in the run that the tile links to
         cell = replace(cell, recovery=None, recovery_time=None)
-    outcome = _unbroken([*wording.of_data(cell), *wording.of_recovery(cell)])
-    return Tile(journey, *label, run, _faults(worst), _unbroken(formats.figures(cell)), outcome, titles)
+    outcome = _with_no_break_spaces([*wording.data_figures(cell), *wording.recovery_figures(cell)])
+    return Tile(
+        journey,
+        *label,
+        run,
+        _fault_names(worst),
+        _with_no_break_spaces(formats.cell_figures(cell)),
+        outcome,
+        titles,
+    )
 
 
-def _unbroken(figures: Iterable[str]) -> list[str]:
+def _with_no_break_spaces(figures: Iterable[str]) -> list[str]:
     return [re.sub(r"(?<=\d) (?=m?s\b)", "\u00a0", figure) for figure in figures]
 
 
-def _faults(answers: Sequence[Answer]) -> str:
+def _fault_names(answers: Sequence[Answer]) -> str:
     return ", ".join(dict.fromkeys(fault_name(answer.question) for answer in answers))

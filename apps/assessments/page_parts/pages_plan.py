@@ -23,19 +23,19 @@ class Choice(NamedTuple):
     label: str = ""  # its warnings in a few words
 
 
-def choices(plan: Plan, unselected: Collection[str] = ()) -> list[Choice]:
-    """`unselected` are keys of steps."""
+def step_choices(plan: Plan, unselected: Collection[str] = ()) -> list[Choice]:
+    """Returns a checkbox for each step. All loads of one tipping point share one."""
     groups = groupby(
         plan.steps, lambda step: (step.service, step.dependency) if is_tipping(step) else step.key
     )
-    return [_choice(list(steps), unselected) for _, steps in groups]
+    return [_build_choice(list(steps), unselected) for _, steps in groups]
 
 
 def is_tipping(step: Step) -> bool:
     return TIPPING_POINT in step.questions.values()
 
 
-def _choice(steps: list[Step], unselected: Collection[str]) -> Choice:
+def _build_choice(steps: list[Step], unselected: Collection[str]) -> Choice:
     last = steps[-1]
     return Choice(
         "\n".join(step.key for step in steps),
@@ -45,29 +45,29 @@ def _choice(steps: list[Step], unselected: Collection[str]) -> Choice:
         sum(step.duration for step in steps),
         last.key not in unselected,
         last.reach,
-        _label(last),
+        _warning_label(last),
     )
 
 
-def _label(step: Step) -> str:
-    """`Kills nodes · Locks db`."""
+def _warning_label(step: Step) -> str:
+    """Returns the step's warnings in a few words, such as `Kills nodes · Locks db`."""
     return " · ".join(label for warning in wording.warnings_of([step]) for label in warning.labels)
 
 
-def context(plan: Plan, unselected: Collection[str] = ()) -> dict[str, object]:
-    every = choices(plan, unselected)
+def plan_context(plan: Plan, unselected: Collection[str] = ()) -> dict[str, object]:
+    every = step_choices(plan, unselected)
     selected = [choice for choice in every if choice.selected]
     steps = [step for step in plan.steps if step.key not in unselected]
     return {
         "plan": plan,
         "is_only_store": plan.is_only_of_store,
         "has_data_risks": data_loss.has_risks(plan),
-        "testable": testable.testable(plan),
+        "testable": testable.count_testable(plan),
         "choices": every,
         "selected": len(selected),
         "duration": sum(choice.duration for choice in selected),
-        "span": estimates.in_words(steps, plan.time_limit),
-        "span_explanation": estimates.explanation("\u00a0") if steps and not plan.time_limit else "",
+        "span": estimates.describe_duration(steps, plan.time_limit),
+        "span_explanation": estimates.explain_extra_time("\u00a0") if steps and not plan.time_limit else "",
         "killed": list(dict.fromkeys(name for step in steps for _, _, name in step.endings)),
         "warnings": wording.warnings_of(steps),
         "placement_warnings": placement.warnings_of(plan.services),

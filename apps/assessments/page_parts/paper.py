@@ -21,9 +21,9 @@ SIZES = ((3, 10, 12, 5), (2, 7, 12, 3), (1, 5, 8, 2), (0, 3, 4, 1))
 MOST_CHARTS = SIZES[0][0]
 
 
-def context(assessment: Assessment, charts: int = pages_charts.MAX_CHARTS) -> dict[str, Any]:
+def paper_context(assessment: Assessment, charts: int = pages_charts.MAX_CHARTS) -> dict[str, Any]:
     """Returns the context of `paper.html` with all findings and rows."""
-    report, cards = services.report_with_resolutions(assessment), pages.cards(assessment, charts)
+    report, cards = services.report_with_resolutions(assessment), pages.finding_cards(assessment, charts)
     return describe_results(assessment, report, cards) | {
         "target": assessment.target,
         "environment": assessment.target.environment.name,
@@ -40,14 +40,14 @@ def describe_results(assessment: Assessment, report: Report, cards: Sequence[pag
         "plan": services.plan_of(assessment),
         "severities": Counter(card.finding.severity for card in cards if pages.is_open(card.row)).items(),
         "cards": cards,
-        "matrix": pages_matrix.rows(report, pages.fixed_since(cards)),
+        "matrix": pages_matrix.matrix_rows(report, pages.fixed_since(cards)),
     }
 
 
 @take_turn()
 def as_pdf(assessment: Assessment) -> bytes:
-    """Raises Refused where the machine can't make a PDF."""
-    return fit_into_pdf(context(assessment, MOST_CHARTS))
+    """Returns the assessment as a PDF. Raises Refused if this host can't make one."""
+    return fit_into_pdf(paper_context(assessment, MOST_CHARTS))
 
 
 def fit_into_pdf(shown: dict[str, Any]) -> bytes:

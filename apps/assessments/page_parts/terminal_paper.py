@@ -17,7 +17,7 @@ from engine.records import events
 
 
 def render_pdf(report: Report, given: Handover, tries: Sequence[Try], runs: Path) -> bytes:
-    """`runs` has the folder of each run. Raises Refused where the machine can't make a PDF."""
+    """Returns the PDF of a terminal's assessment from the folders in `runs`. Raises Refused if it can't."""
     states = list(course.progress(given.plan, tries).values())
     unsaved = Assessment(
         plan=given.plan.to_dict(),
@@ -48,6 +48,6 @@ def _draw_findings(
     for finding in charted[: paper.MOST_CHARTS]:
         result, recorded = results[finding.run], events.read(runs / finding.run / "events.jsonl")
         measured: list[Any] = [event.data for event in recorded if event.kind == "interval"]
-        intervals = list(outgoing_calls.of_calling_journeys(measured, result))
+        intervals = list(outgoing_calls.rescale_calls_per_pass(measured, result))
         if drawing := pages_charts.draw_finding(finding, result, intervals, tones):
             yield finding.key, drawing

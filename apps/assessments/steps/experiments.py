@@ -17,7 +17,7 @@ from apps.runs.models import Run
 from apps.targets.applications import applications
 from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
-from apps.targets.services import remembered
+from apps.targets.services import cache_lookups
 from engine.assessment import Plan, Step
 from engine.assessment.lists import selection
 from engine.assessment.plan_parts import OF_ALL_ARROWS, Place
@@ -28,11 +28,11 @@ from engine.formats.document import dump
 MAX_NAME = 190  # characters, which leaves room for a number
 
 
-def of_step(assessment: Assessment, step: Step, by: str) -> Experiment:
-    """Each assessment of the entry service uses the same one for this step. Raises BadInput."""
+def experiment_for_step(assessment: Assessment, step: Step, by: str) -> Experiment:
+    """Checks and stores the step's experiment, which all assessments of the entry share. Raises BadInput."""
     environment = assessment.target.environment.name
     names = list(renamed.present_names(assessment).values()) if step.key in OF_ALL_ARROWS else ()
-    with remembered(names, environment):
+    with cache_lookups(names, environment):
         definition, target = check(step.document, environment=environment)
     renamed.refuse_namesakes(assessment, step, target)
     return store_step(assessment, step, definition, target, by)
@@ -44,13 +44,13 @@ def store_step(
     """Stores `definition` as the newest version of the step's experiment, without checking it."""
     with as_team_of(target):  # whose members read this name in its runs
         involved = sorted(assessment.involved, key=lambda service: service["key"] != target.pk)
-        title = veiled.shown(_name_of_step(step), involved)
+        title = veiled.redact_value(_name_of_step(step), involved)
     origin = f"{ASSESSED}{assessment.target_id}/{hashlib.sha256(step.key.encode()).hexdigest()[:16]}"
-    return _stored(target, origin, title, definition, by)
+    return _store_archived_experiment(target, origin, title, definition, by)
 
 
 def _name_of_step(step: Step) -> str:
-    """A step that asks one question has the title of that test."""
+    """Returns the name of the step's experiment. A step with one question has that test's title."""
     name: str = step.document["name"]
     has_own_title = step.key in OF_ALL_ARROWS or step.writes_data or step.is_experiment or is_search(step)
     if has_own_title or not step.asked:
@@ -69,14 +69,14 @@ def add_objectives(run: Run, definition: Definition) -> Definition:
     return replace(definition, objectives=Plan.from_dict(plan).objectives) if is_question else definition
 
 
-def of_whole_plan(entry: Target, by: str) -> Experiment:
-    """It stands for the assessments of the service where an approval or a schedule needs an experiment."""
-    return _stand_in(entry, WHOLE_PLAN, f"Assessment of {entry.name}", by)
+def placeholder_for_plan(entry: Target, by: str) -> Experiment:
+    """Returns the experiment that stands for the service's assessments in approvals and schedules."""
+    return _store_placeholder(entry, WHOLE_PLAN, f"Assessment of {entry.name}", by)
 
 
-def of_whole_list(entry: Target, by: str) -> Experiment:
+def placeholder_for_list(entry: Target, by: str) -> Experiment:
     """Returns the experiment that stands for the application's list in approvals and schedules, under its present name."""
-    return _stand_in(entry, WHOLE_LIST, name_of_list(entry), by)
+    return _store_placeholder(entry, WHOLE_LIST, name_of_list(entry), by)
 
 
 def name_of_list(entry: Target) -> str:
@@ -88,14 +88,17 @@ def name_of_list(entry: Target) -> str:
     return f"Tests of {labels.get(entry.pk) or entry.application_name or entry.name}"
 
 
-def _stand_in(entry: Target, origin: str, name: str, by: str) -> Experiment:
+def _store_placeholder(entry: Target, origin: str, name: str, by: str) -> Experiment:
     definition = Definition.from_dict(
         {"name": name, "target": entry.name, "steady_state": [{"probe": "tcp"}]}
     )
-    return _stored(entry, origin, name, definition, by)
+    return _store_archived_experiment(entry, origin, name, definition, by)
 
 
-def _stored(target: Target, origin: str, name: str, definition: Definition, by: str) -> Experiment:
+def _store_archived_experiment(
+    target: Target, origin: str, name: str, definition: Definition, by: str
+) -> Experiment:
+    """Creates or renames the archived experiment of this `origin`, and adds `definition` as its version."""
     name, own = name[:MAX_NAME], {"target": target, "origin": origin, "archived": True}
     experiment: Experiment = Experiment.objects.filter(**own).first() or Experiment(**own, created_by=by)
     if not re.fullmatch(rf"{re.escape(name)}( \d+)?", experiment.name):

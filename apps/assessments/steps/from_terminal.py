@@ -57,7 +57,7 @@ log = logging.getLogger(__name__)
 
 
 def tick() -> None:
-    """Reads the waiting handovers in order, and removes each one that is stored or can't be."""
+    """Stores each assessment that a terminal has left in the state directory, and removes its file."""
     if not handover.list_unread_files(state := state_directory()):
         return
     if isinstance(lock := files.lock(state / handover.FOLDER / "lock", "tick"), str):
@@ -82,7 +82,7 @@ def _store_or_refuse(path: Path) -> bool:
     try:
         given = Handover.from_dict(files.read(path))
         name, by = given.plan.entry, given.origin.by
-        return _store(given)
+        return _store_assessment(given)
     except (Error, OSError) as error:
         log.exception("Can't store the assessment in %s", path)
         if not (mark := path.with_suffix(".failed")).exists():
@@ -100,7 +100,7 @@ def _store_or_refuse(path: Path) -> bool:
     return True
 
 
-def _store(given: Handover) -> bool:
+def _store_assessment(given: Handover) -> bool:
     """Stores the runs that the dashboard lacks. Raises Refused.
 
     Returns False if that must wait until another run has ended.
@@ -117,7 +117,7 @@ def _store(given: Handover) -> bool:
     if assessment.state == State.DONE:
         if assessment.attempts.count() >= len(given.steps):  # it is stored already
             return True
-        course.extend(assessment)  # as `--continue` did
+        course.extend_to_full_plan(assessment)  # as `--continue` did
         assessment.before_continue = None
         assessment.save()
     stored_until = assessment.attempts.values_list("run__finished_at", flat=True).last()
@@ -129,7 +129,7 @@ def _store(given: Handover) -> bool:
         if is_new and not _store_run(given, assessment, step, folder):
             return False
     with transaction.atomic():
-        assessment = course.locked(assessment.pk)
+        assessment = course.lock_assessment(assessment.pk)
         if given.is_done:
             course.end(assessment, State.DONE, given.reason)
         else:
@@ -159,7 +159,10 @@ def _find_entry(given: Handover) -> Target | None:
 
 @transaction.atomic
 def _find_or_add_assessment(given: Handover, entry: Target) -> Assessment:
-    """A resumed assessment has the row of its first command. A new one counts as stopped until its runs are stored."""
+    """Returns the row that an earlier command of the same assessment made, or else adds one.
+
+    A new row counts as stopped until its runs are stored.
+    """
     origin, began = given.origin, datetime.fromtimestamp(given.origin.began, UTC)
     known: Assessment | None = entry.assessments.filter(trigger=TRIGGER, created_at=began).first()
     if known:

@@ -19,15 +19,15 @@ OF_NODES = ("leader_changes",)  # whose `to` is a node
 
 def present_names(assessment: Assessment) -> dict[str, str]:
     """Returns the name that each service has now, by its name in the plan. Deleted services are left out."""
-    names = dict(Target.objects.filter(pk__in=_keys(assessment).values()).values_list("pk", "name"))
-    return {name: names[key] for name, key in _keys(assessment).items() if key in names}
+    names = dict(Target.objects.filter(pk__in=_keys_by_name(assessment).values()).values_list("pk", "name"))
+    return {name: names[key] for name, key in _keys_by_name(assessment).items() if key in names}
 
 
 def with_present_names(assessment: Assessment, step: Step) -> Step:
     """Returns the step as it must run now. Its key stays."""
     names = present_names(assessment)
     keys: references.Keys = {
-        "services": {old: _keys(assessment)[old] for old, new in names.items() if old != new}
+        "services": {old: _keys_by_name(assessment)[old] for old, new in names.items() if old != new}
     }
     if not keys["services"]:
         return step
@@ -41,7 +41,7 @@ def with_present_names(assessment: Assessment, step: Step) -> Step:
 
 def refuse_namesakes(assessment: Assessment, step: Step, target: Target) -> None:
     """Raises BadInput if a name in the step has passed to another service, after the planned one was deleted or moved."""
-    planned = _keys(assessment)
+    planned = _keys_by_name(assessment)
     for name, key in references.find_keys(step.document, target.environment.name)["services"].items():
         if key and name in planned and key not in planned.values():
             raise BadInput([Problem("", f"{name} was deleted or moved after the assessment began.")])
@@ -49,7 +49,7 @@ def refuse_namesakes(assessment: Assessment, step: Step, target: Target) -> None
 
 def planned_names(assessment: Assessment, of_run: Mapping[str, int | None]) -> dict[str, str]:
     """Returns the plan's names by those in a run, where they differ. `of_run` has the keys of the run's services."""
-    planned = {key: name for name, key in _keys(assessment).items()}
+    planned = {key: name for name, key in _keys_by_name(assessment).items()}
     return {name: planned[key] for name, key in of_run.items() if key and planned.get(key, name) != name}
 
 
@@ -57,11 +57,17 @@ def with_planned_names(result: Json, names: Mapping[str, str]) -> Json:
     """Returns a stored result with the plan's names in its fields. Its sentences stay."""
     if not names:
         return result
-    return {key: value if key in OF_NODES else _renamed(value, key, names) for key, value in result.items()}
+    return {
+        key: value if key in OF_NODES else _replace_service_names(value, key, names)
+        for key, value in result.items()
+    }
 
 
-def merged(known: Sequence[Involved], of_run: Sequence[Involved]) -> list[Involved]:
-    """Adds what a run knows of its services: the requests of its probes, and the new names that the veil must hide too."""
+def merge_involved(known: Sequence[Involved], of_run: Sequence[Involved]) -> list[Involved]:
+    """Returns the `known` services, with the probe requests and new names that a run has added.
+
+    Readers of other teams must not see these either.
+    """
     by_name = {service["name"]: service for service in known}
     by_key = {service["key"]: service for service in known if service["key"]}
     for service in of_run:
@@ -72,13 +78,13 @@ def merged(known: Sequence[Involved], of_run: Sequence[Involved]) -> list[Involv
     return list(by_name.values())
 
 
-def _keys(assessment: Assessment) -> dict[str, int]:
+def _keys_by_name(assessment: Assessment) -> dict[str, int]:
     return {service["name"]: service["key"] for service in assessment.involved if service["key"]}
 
 
-def _renamed(value: Any, key: str, names: Mapping[str, str]) -> Any:
+def _replace_service_names(value: Any, key: str, names: Mapping[str, str]) -> Any:
     if isinstance(value, dict):
-        return {name: _renamed(item, name, names) for name, item in value.items()}
+        return {name: _replace_service_names(item, name, names) for name, item in value.items()}
     if isinstance(value, list):
-        return [_renamed(item, key, names) for item in value]
+        return [_replace_service_names(item, key, names) for item in value]
     return names.get(value, value) if key in NAMING and isinstance(value, str) else value

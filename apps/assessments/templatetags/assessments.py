@@ -17,9 +17,9 @@ from engine.assessment.reports import formats
 
 register = template.Library()
 register.filter("fault_name", fault_name)
-register.filter("distinct", wording.distinct)
-register.simple_tag(excerpts.listing)
-register.filter(page.explained)
+register.filter("distinct", wording.distinct_excerpts)
+register.simple_tag(excerpts.build_listing, name="listing")
+register.filter("explained", page.explain_gaps)
 register.filter(queries.progress_in_words)
 register.simple_tag(page.remedies)
 PILLS = {kinds.CRITICAL: "bad", kinds.HIGH: "bad", kinds.MEDIUM: "warn"}
@@ -32,7 +32,7 @@ def severity_pill(severity: str) -> str:
 
 @register.filter
 def grade(finding: result.Finding) -> str:
-    """The word on a finding's pill."""
+    """Returns the word on a finding's pill: its severity, or that it is a risk."""
     return finding.class_ if finding.is_risk else finding.severity
 
 
@@ -47,7 +47,7 @@ def with_code(text: str) -> SafeString:
 
 @register.filter
 def cause(finding: result.Finding) -> str:
-    """Highlights the location, where the cause names it."""
+    """Returns the finding's cause, with its code location highlighted."""
     if not finding.location or finding.location not in finding.cause:
         return finding.cause
     return format_html('{}<code class="location">{}</code>{}', *finding.cause.rpartition(finding.location))
@@ -55,12 +55,13 @@ def cause(finding: result.Finding) -> str:
 
 @register.simple_tag
 def issue(request: HttpRequest, finding: result.Finding, row: Finding | None) -> str:
+    """Returns the finding as the text of a ticket, with a link to its page."""
     return formats.issue(finding, request.build_absolute_uri(row.get_absolute_url()) if row else "")
 
 
 @register.filter
 def risk_line(report: result.Report) -> str:
-    """`Single point of failure: db, web · Blind health check: web`."""
+    """Lists the report's risks, as in `Single point of failure: db, web · Blind health check: web`."""
     services: dict[str, list[str]] = {}
     for risk in report.risks:
         services.setdefault(risk.title, []).append(risk.service)

@@ -33,12 +33,13 @@ def outdated_runs(experiments: Iterable[Experiment] | Experiment) -> dict[int | 
     rows = [experiments] if isinstance(experiments, Experiment) else list(experiments)
     tests = ListedTest.objects.existing().filter(experiment__in=rows).select_related("test_list")
     listed_last = sorted(tests, key=lambda test: test.state == ListedTest.State.LISTED)
-    found = states.of_tests({test.experiment_id: test for test in listed_last}.values())
+    found = states.states_of_tests({test.experiment_id: test for test in listed_last}.values())
     return {each.result.run_id: each.why_outdated for each in found if each.result and each.why_outdated}
 
 
 @register.filter
 def of_run(reasons: dict[int | None, str], key: int) -> str:
+    """Returns the reason that `outdated_runs` has for the run with this key, or ""."""
     return reasons.get(key, "")
 
 

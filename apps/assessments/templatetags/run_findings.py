@@ -15,13 +15,13 @@ from apps.runs.results import record_of
 from engine.assessment.result import Finding
 from engine.assessment.runs import findings_of
 from engine.formats import text
-from engine.runtime.crash import wording
+from engine.runtime.crash import log_wording_errors
 
 register = template.Library()
 
 
-class Assessed(NamedTuple):
-    """`word` and `pill` stand in place of Passed. They are empty where the run's own verdict is shown."""
+class RunFindings(NamedTuple):
+    """The findings of an assessment's run. `word` and `pill`, if set, are shown in place of its verdict."""
 
     findings: list[Finding]
     word: str = ""
@@ -41,49 +41,55 @@ class Assessed(NamedTuple):
 
 
 @register.simple_tag(takes_context=True)
-def assessed(context: template.Context, run: Run) -> Assessed | None:
-    """None unless the run belongs to an assessment."""
+def assessed(context: template.Context, run: Run) -> RunFindings | None:
+    """Returns the run's findings with the label for its verdict, or None if it is in no assessment."""
     if not getattr(run, "assessment_id", None):
         return None
-    is_judged, known = _assessment(context, run)
+    is_judged, known = _load_assessment_findings(context, run)
     own = [f for f in known if str(run.pk) in (f.run, *f.runs)]
     own.sort(key=lambda f: (f.is_risk, f.run != str(run.pk)))  # the text of the first is the headline
-    findings = [veiled.public(f) if run.is_public else f for f in own]
+    findings = [veiled.public_finding(f) if run.is_public else f for f in own]
     defects = sum(not finding.is_risk for finding in findings)
     if run.verdict not in ("", "held"):
-        return Assessed(findings, run=str(run.pk))
+        return RunFindings(findings, run=str(run.pk))
     if defects:
-        return Assessed(findings, text.count(defects, "defect"), "bad", str(run.pk))
+        return RunFindings(findings, text.count(defects, "defect"), "bad", str(run.pk))
     if findings:
-        return Assessed(findings, text.count(len(findings), "risk"), "warn", str(run.pk))
-    return Assessed([]) if is_judged else Assessed([], "Completed", "unknown")
+        return RunFindings(findings, text.count(len(findings), "risk"), "warn", str(run.pk))
+    return RunFindings([]) if is_judged else RunFindings([], "Completed", "unknown")
 
 
 @register.simple_tag
 def findings_in(run: Run) -> list[Finding]:
-    """Those of an ordinary run, as the present reader may see them. Stored findings have only their latest run."""
-    with wording("the findings"):
-        return _findings_in(run)
+    """Returns the findings of an ordinary run, as the present reader may see them.
+
+    They are computed anew, since a stored finding has only its latest run.
+    """
+    with log_wording_errors("the findings"):
+        return _compute_findings(run)
     return []
 
 
-def _findings_in(run: Run) -> list[Finding]:
+def _compute_findings(run: Run) -> list[Finding]:
     if run.assessment_id or not (record := record_of(run)):
         return []
     seen = {service.name for service in record.services} - run.veil.names.keys()
     own = [
-        _private.of_finding(finding.to_dict(), seen, sees_all=not run.veil) for finding in findings_of(record)
+        _private.redact_finding(finding.to_dict(), seen, sees_all=not run.veil)
+        for finding in findings_of(record)
     ]
     if record.result.alerting and run.veil.alerts.hidden_labels:
         own = [_private.without_alerts(finding) for finding in own]
-    shown = [Finding.from_dict(data) for data in veiled.shown(own, run.involved or [], list[Finding])]
+    shown = [Finding.from_dict(data) for data in veiled.redact_value(own, run.involved or [], list[Finding])]
     if run.is_public:  # a missed limit may quote a response
-        return [veiled.public(replace(finding, text=run.veil.text(finding.text))) for finding in shown]
+        return [
+            veiled.public_finding(replace(finding, text=run.veil.text(finding.text))) for finding in shown
+        ]
     return shown
 
 
-def _assessment(context: template.Context, run: Run) -> tuple[bool, list[Finding]]:
-    """Whether the reader sees its final result, and its findings. One query serves all `runs` of a page."""
+def _load_assessment_findings(context: template.Context, run: Run) -> tuple[bool, list[Finding]]:
+    """Returns whether the run's assessment is done, and its findings. One query serves a whole page."""
     page: dict[Any, Any] = context.render_context.dicts[0]
     known: dict[int | None, tuple[bool, list[Finding]]] = page.setdefault(__name__, {})
     if run.assessment_id not in known:

@@ -10,10 +10,13 @@ register = template.Library()
 
 @register.inclusion_tag("parts/version.html", takes_context=True)
 def version_field(context: template.Context, row: Model | None, page: str = "") -> dict[str, object]:
-    """A form that is shown again keeps the version that it was opened with. `page` shows the saved version."""
+    """Renders the row's version as a hidden field, with a notice if a newer one was saved.
+
+    A form that is shown again keeps the version that it was opened with. `page` shows the saved version.
+    """
     if not row or row.pk is None:
         return {}
-    seen = versions.sent_by(context["request"])
+    seen = versions.posted_version(context["request"])
     try:
         versions.refuse_stale(row, seen)
     except versions.Stale as stale:

@@ -32,7 +32,7 @@ class Progress(NamedTuple):
 
 
 def folder(state: Path) -> Path:
-    """Holds all files of the demo's servers."""
+    """Returns the folder with all files of the demo's servers."""
     return state / "demo"
 
 

@@ -10,7 +10,7 @@ from apps.assessments.models import Assessment
 from apps.audit.log import difference, record
 from apps.audit.models import Entry
 from apps.dashboard.demo import progress
-from apps.dashboard.demo.services import of_demo, state_directory
+from apps.dashboard.demo.services import demo_services, state_directory
 from apps.experiments.models import Experiment
 from apps.experiments.services import delete_experiment
 from apps.runs.models import Injection, Run
@@ -22,10 +22,10 @@ from engine.errors import Refused
 from engine.runtime.installation import UP
 
 
-def check() -> None:
+def check_removable() -> None:
     """Raises Refused unless the caller can remove all of the data now."""
     with everything():
-        states = dict(of_demo().values_list("pk", "demo"))
+        states = dict(demo_services().values_list("pk", "demo"))
     if editable(Target, states) != set(states):
         raise Refused(
             "You are not an owner of all demo services, so the demo data can't be removed.",
@@ -61,11 +61,11 @@ def _refuse_while_in_use(keys: set[int]) -> None:
             )
 
 
-def remove() -> None:
-    """Raises Refused, and then removes nothing."""
-    check()
+def remove_demo_data() -> None:
+    """Deletes the demo's services, runs, experiments and files. Raises Refused before deleting any."""
+    check_removable()
     with everything(), transaction.atomic():
-        services = list(of_demo())
+        services = list(demo_services())
         Schedule.objects.filter(experiment__target__in=services).delete()
         runs, _ = bulk_actions.delete(Run.objects.filter(target__in=services))
         for experiment in Experiment.objects.filter(target__in=services):
@@ -80,7 +80,7 @@ def remove() -> None:
 
 
 def _remove_experiment(experiment: Experiment) -> None:
-    """An experiment that once ran on a user's service is archived under that service, with those reports."""
+    """Deletes the experiment. If it once ran on a user's service, it is archived there with its runs."""
     if run := experiment.runs.first():
         experiment.target = run.target
         experiment.save(update_fields=["target"])
@@ -88,7 +88,7 @@ def _remove_experiment(experiment: Experiment) -> None:
 
 
 def _remove_environment() -> None:
-    """Keeps it if it has guard rails, or if a service, role, destination or freeze period refers to it."""
+    """Deletes the environment `demo`, unless it has guard rails or another row refers to it."""
     environment = Environment.objects.filter(name="demo", max_down=1).first()
     if not environment or environment.guarded:
         return

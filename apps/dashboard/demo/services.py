@@ -29,7 +29,7 @@ def state_directory() -> Path:
     return Path(settings.CHAOSBOARD_STATE)  # type: ignore[misc]  # unknown to the stubs
 
 
-def of_demo() -> QuerySet[Target]:
+def demo_services() -> QuerySet[Target]:
     rows: QuerySet[Target] = Target.objects.filter(site__in=sites.here()).exclude(demo="")
     return rows
 
@@ -47,19 +47,22 @@ def turn_on(documents: Sequence[TargetDocument]) -> None:
         register({**one, "environment": places.get(one["name"], one.get("environment"))} for one in documents)
     finally:  # some may have been stored before an error
         for service in same.all():
-            _switch(service, Target.Demo.ON)
+            _set_demo_state(service, Target.Demo.ON)
 
 
 def turn_off() -> None:
-    """Runs at each start, before the monitor and the scheduler. So it does not matter how the last demo ended."""
+    """Pauses the demo's services, and stops their assessments and queued runs.
+
+    It runs at each start, before the monitor and the scheduler. So it does not matter how the last demo ended.
+    """
     folder = progress.folder(state_directory())
     progress.clear(state_directory())
-    services = [*of_demo(), *_unlabeled(folder)]
+    services = [*demo_services(), *_services_of_old_demos(folder)]
     if not services:
         return
     folder.mkdir(exist_ok=True)  # the Overview looks for the demo's services only if this exists
     for service in services:
-        _switch(service, Target.Demo.OFF)
+        _set_demo_state(service, Target.Demo.OFF)
     for assessment in Assessment.objects.filter(target__in=services, state__in=Assessment.ACTIVE):
         with suppress(Refused):  # another host has just ended it
             assessments.stop(assessment, BY, "The demo was stopped.")
@@ -67,26 +70,28 @@ def turn_off() -> None:
         abort(run, BY)
 
 
-def _switch(service: Target, demo: Target.Demo) -> None:
+def _set_demo_state(service: Target, demo: Target.Demo) -> None:
     service.demo = demo
     service.save(update_fields=["demo"])
     set_paused(service, demo == Target.Demo.OFF)
 
 
-def _unlabeled(folder: Path) -> list[Target]:
+def _services_of_old_demos(folder: Path) -> list[Target]:
     """Recognizes the services of demos up to 0.4.0 by their files, also in a state directory that has moved."""
     documents = progress.last_services(state_directory())
-    listed = {_file_of(one.nodes, one.connection.ca) for one in map(EngineTarget.from_dict, documents)}
+    listed = {
+        _identifying_file(one.nodes, one.connection.ca) for one in map(EngineTarget.from_dict, documents)
+    }
     oldest: dict[str, Target] = {}  # a later service with the same file is a user's copy
     candidates = Target.objects.filter(created_by="", site__in=sites.here()).order_by("pk")
     for service in candidates.prefetch_related("nodes"):
-        file = _file_of(service.nodes.all(), service.connection.get("ca"))
+        file = _identifying_file(service.nodes.all(), service.connection.get("ca"))
         if file and (file in listed or Path(file).is_relative_to(folder.resolve())):
             oldest.setdefault(file, service)
     return [service for service in oldest.values() if not service.demo]
 
 
-def _file_of(nodes: Iterable[Node | EngineNode], certificate: str | None) -> str:
-    """Returns the first pid file. The shop's payment provider has only a certificate."""
+def _identifying_file(nodes: Iterable[Node | EngineNode], certificate: str | None) -> str:
+    """Returns the first pid file, or else the certificate, which is all that the payment provider has."""
     pid_files = (node.control_params.get("pid_file") for node in nodes)
     return str(next(filter(None, pid_files), certificate or ""))

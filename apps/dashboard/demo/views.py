@@ -7,7 +7,7 @@ from django.views.decorators.http import require_http_methods
 
 from apps.accounts import visibility
 from apps.dashboard.demo import progress, removal
-from apps.dashboard.demo.services import BY, SHOP, of_demo, state_directory
+from apps.dashboard.demo.services import BY, SHOP, demo_services, state_directory
 from apps.experiments.models import Experiment
 from apps.runs.models import Run
 from apps.schedules.models import Schedule
@@ -20,7 +20,7 @@ def banner(_: QueryDict) -> dict[str, object]:
     sight, state = visibility.current(), state_directory()
     if not (progress.folder(state).exists() and _is_outside_teams(sight.reached)):
         return {}
-    systems, states = progress.read(state), set(of_demo().values_list("demo", flat=True))
+    systems, states = progress.read(state), set(demo_services().values_list("demo", flat=True))
     is_busy = any(not system.has_ended for system in systems)
     return {
         "systems": [system for system in systems if is_busy or system.stage == progress.Stage.ERRORED],
@@ -33,7 +33,7 @@ def banner(_: QueryDict) -> dict[str, object]:
 
 
 def _is_outside_teams(places: visibility.Places) -> bool:
-    """The demo belongs to no team, so a role in a team does not count."""
+    """Returns whether the places include services without a team, such as the demo's."""
     return places is None or any(place.team is None and not place.only for place in places)
 
 
@@ -42,9 +42,9 @@ def delete(request: HttpRequest) -> HttpResponse:
     template = "dashboard/demo/delete.html"
     try:
         if request.method != "POST":
-            removal.check()
-            return render(request, template, _affected())
-        removal.remove()
+            removal.check_removable()
+            return render(request, template, _removal_context())
+        removal.remove_demo_data()
     except Refused as error:
         status = 409 if request.method == "POST" else 200
         return render(request, template, {"refusal": str(error)}, status=status)
@@ -52,12 +52,12 @@ def delete(request: HttpRequest) -> HttpResponse:
     return redirect("home")
 
 
-def _affected() -> dict[str, object]:
-    services = list(of_demo())
+def _removal_context() -> dict[str, object]:
+    services = list(demo_services())
     if not services:
         return {}
     experiments = Experiment.objects.listed().select_related("target")
-    urls = {use.url for service in services for use in uses.of(service).listed}
+    urls = {use.url for service in services for use in uses.uses_of(service).listed}
     others = experiments.filter(archived=False).exclude(target__in=services)
     return {
         "services": services,

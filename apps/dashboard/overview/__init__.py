@@ -3,7 +3,7 @@
 from apps.dashboard.overview import sharing, snapshots, views
 from apps.dashboard.overview.applications import ApplicationRow
 from apps.dashboard.overview.changes import ChangeRow
-from apps.dashboard.overview.choice import of_page, of_period, of_query
+from apps.dashboard.overview.choice import live_parts_context, overview_for_period, overview_from_query
 from apps.dashboard.overview.content import IncidentRow, Overview, UpcomingRun
 from apps.dashboard.overview.defects import DefectRow
 from apps.dashboard.overview.key_figures import KeyFigures
@@ -18,9 +18,9 @@ __all__ = [
     "ObjectiveRow",
     "Overview",
     "UpcomingRun",
-    "of_page",
-    "of_period",
-    "of_query",
+    "live_parts_context",
+    "overview_for_period",
+    "overview_from_query",
     "sharing",
     "snapshots",
     "views",

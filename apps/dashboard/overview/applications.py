@@ -70,14 +70,14 @@ class ApplicationRow(ServiceRow):
 
     @cached_property
     def notable(self) -> list[ServiceRow]:
-        """The services that explain the application's row."""
+        """Returns the services that get their own row: unhealthy ones, those with defects, and the weakest."""
         weakest = next((s for s in self.services if s.score is not None and s.score == self.score), None)
         rows = [s for s in self.services if s.status or s.defects or (s is weakest and s.id != self.id)]
         return rows[:MAX_NOTABLE] if len(self.services) > 1 else []
 
     @property
     def others(self) -> str:
-        """Sums up the services without a row."""
+        """Returns a sentence that sums up the services without a row of their own."""
         shown = {service.id for service in self.notable}
         rest = [s for s in self.services if s.id not in shown and len(self.services) > 1]
         if any(service.status or service.defects for service in rest):
@@ -88,10 +88,10 @@ class ApplicationRow(ServiceRow):
             "up, with no open defects.": [labels[s.id] for s in rest if s.tested_at],
             "up, but not tested.": [labels[s.id] for s in rest if not s.tested_at],
         }
-        return " ".join(f"{_subject(names)} {state}" for state, names in groups.items() if names)
+        return " ".join(f"{_names_with_verb(names)} {state}" for state, names in groups.items() if names)
 
 
-def _subject(names: Sequence[str]) -> str:
+def _names_with_verb(names: Sequence[str]) -> str:
     if len(names) > MAX_NAMED:
         return f"{count(len(names), 'service')} are"
     return f"{join(names)} {'is' if len(names) == 1 else 'are'}"
@@ -99,14 +99,14 @@ def _subject(names: Sequence[str]) -> str:
 
 @dataclass(frozen=True)
 class Table:
-    """Each mapping is by the key of a service."""
+    """Builds the table of applications. Each mapping is by the key of a service."""
 
     services: Mapping[int, Service]
     service_scores: Mapping[int, ServiceScore]
     defects: Mapping[int, int]
     critical: Collection[int]  # the services with a critical defect
 
-    def ranked(self) -> list[Application]:
+    def rank_applications(self) -> list[Application]:
         kinds = {key: service.kind for key, service in self.services.items()}
         names = {key: service.name for key, service in self.services.items()}
         return sorted(applications(names, kinds), key=lambda one: (self._rank(self._members(one)), one.label))
@@ -115,7 +115,7 @@ class Table:
         return [self.services[key] for key in sorted(application.labels)]
 
     def _rank(self, services: Sequence[Service]) -> tuple[bool, bool, float, int]:
-        """Critical defects come first, then other defects, and then the lower scores."""
+        """Returns a sort key: critical defects first, then other defects, and then the lower scores."""
         defects = sum(self.defects[service.pk] for service in services)
         is_critical = any(service.pk in self.critical for service in services)
         return not is_critical, not defects, min(map(self._score, services)), -defects
@@ -134,7 +134,7 @@ class Table:
         services = {service.pk: service for one in shown for service in self._members(one)}
         strips, under_test = uptime.strips(services, now), once(failing_under_test, failing_under_test)
         own = {
-            key: self._row(service, strips[key], service.status(is_under_test=key in under_test))
+            key: self._service_row(service, strips[key], service.status(is_under_test=key in under_test))
             for key, service in services.items()
         }
         weakest = [min(self._members(one), key=self._score) for one in shown]
@@ -148,11 +148,13 @@ class Table:
             scores = [] if score is None else [*earlier.get(service.pk, ()), score]
             members = [replace(own[s.pk], label=one.labels[s.pk]) for s in ordered]
             rows.append(
-                _summed(own[one.entry], one.label, members, scores, states.tally(at_end[one.entry].tests))
+                _build_application_row(
+                    own[one.entry], one.label, members, scores, states.tally(at_end[one.entry].tests)
+                )
             )
         return rows
 
-    def _row(self, service: Service, strip: list[str], status: tuple[str, bool]) -> ServiceRow:
+    def _service_row(self, service: Service, strip: list[str], status: tuple[str, bool]) -> ServiceRow:
         key, (words, is_down) = service.pk, status
         score, tested_at = self.service_scores[key]
         return ServiceRow(
@@ -169,7 +171,7 @@ class Table:
         )
 
 
-def _summed(
+def _build_application_row(
     entry: ServiceRow, label: str, services: list[ServiceRow], scores: list[int], tally: states.Tally
 ) -> ApplicationRow:
     down = sum(service.is_down for service in services)

@@ -62,17 +62,20 @@ def defect_events(start: datetime, end: datetime, *, is_past: bool) -> list[Defe
         "at",
         "finding__experiment",
         "finding__harm",
-        finding_list.habit("finding__"),
+        finding_list.habit_expression("finding__"),
     )
     is_open = Q(finding__in=defects_open_at(end)) if is_past else Q(finding__state=Finding.State.OPEN)
     is_fixed = Q(kind="fixed") & ~Q(finding__state=Finding.State.ACCEPTED)
-    events = finding_list.events(start, end).filter(is_open | is_fixed).reverse()
+    events = finding_list.defect_events(start, end).filter(is_open | is_fixed).reverse()
     latest = {row[0]: DefectEvent(*row) for row in events.values_list(*columns)}
     return sorted(latest.values(), key=lambda event: (event.harm, event.at), reverse=True)
 
 
-def merged(changes: Sequence[Change], events: Sequence[DefectEvent]) -> list[Change | DefectEvent]:
-    """The worst first. A worse experiment stands for the defects that it opened, and a fix for its better experiment."""
+def merge_changes(changes: Sequence[Change], events: Sequence[DefectEvent]) -> list[Change | DefectEvent]:
+    """Returns the changes of experiments and defects as one list, the worst first.
+
+    A worse experiment replaces the defects that it opened, and a fix replaces its better experiment.
+    """
     worse = {change.experiment: change for change in changes if change.worse}
     settings: dict[int | None, str] = {one.experiment: one.settings for one in changes if not one.worse}
     fixed = [
@@ -103,7 +106,7 @@ def rows_of(
             subject = item.name if service in item.name else f"{item.name} ({service})"
             rows.append(ChangeRow(kind, subject, item.text, item.at, item.version, url))
         elif finding := findings.get(item.finding):
-            defect = defects.describe(finding, is_public=is_public)
+            defect = defects.describe_defect(finding, is_public=is_public)
             service, text = finding.shown.service, defect.text
             subject = defect.title if service in text else f"{defect.title} in {service}"
             if item.kind == "fixed":
@@ -113,8 +116,8 @@ def rows_of(
     return rows
 
 
-def comparison(found: Changes) -> str:
-    """Says what the list stands on, so that an empty one is not taken for good news."""
+def describe_comparison(found: Changes) -> str:
+    """Says how many experiments were compared, so that an empty list is not taken for good news."""
     sentences = []
     if found.compared:
         may_be_worse = found.undecided or any(change.worse for change in found.changes)

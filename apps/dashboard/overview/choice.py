@@ -13,25 +13,25 @@ from apps.hours.periods import read_period
 from engine.errors import BadInput
 
 
-def of_period(period: int, first: object = None, last: object = None) -> Overview:
-    """The days `first` and `last` take precedence. Raises BadInput."""
+def overview_for_period(period: int, first: object = None, last: object = None) -> Overview:
+    """Returns the Overview of the days `first` to `last`, or else of `period`. Raises BadInput."""
     if not first and not last:
         return Overview(Period(period))
     days = read_period(first, last)
     return Overview(end=min(days.end, timezone.now()), days=days)
 
 
-def of_query(asked: QueryDict) -> Overview:
-    """Raises BadInput for wrong days. An unknown `period` is the week."""
+def overview_from_query(asked: QueryDict) -> Overview:
+    """Returns the Overview that the query asks for, by default the week's. Raises BadInput for wrong days."""
     period = next((period for period in Period if str(period) == asked.get("period")), Period.WEEK)
-    return of_period(period, asked.get("from"), asked.get("to"))
+    return overview_for_period(period, asked.get("from"), asked.get("to"))
 
 
-def of_page(asked: QueryDict) -> dict[str, Overview]:
+def live_parts_context(asked: QueryDict) -> dict[str, Overview]:
     """Returns the context of the page's live parts. Those of one request share what they read."""
     chosen = Overview()
     with suppress(BadInput):  # the page itself shows the error
-        chosen = of_query(asked)
+        chosen = overview_from_query(asked)
     overview = replace(
         chosen,
         has_all_changes=asked.get("changes") == "all",

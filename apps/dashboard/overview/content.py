@@ -22,13 +22,13 @@ from apps.dashboard.overview.applications import ApplicationRow, Table
 from apps.dashboard.overview.changes import (
     ChangeRow,
     DefectEvent,
-    comparison,
     defect_events,
-    merged,
+    describe_comparison,
+    merge_changes,
     rows_of,
 )
-from apps.dashboard.overview.defects import DefectRow, describe
-from apps.dashboard.overview.key_figures import KeyFigures, Tile, of_runs, tiles
+from apps.dashboard.overview.defects import DefectRow, describe_defect
+from apps.dashboard.overview.key_figures import KeyFigures, Tile, run_figures, tiles
 from apps.dashboard.overview.objectives import ObjectiveRow, objective_rows
 from apps.dashboard.overview.past_scores import PastScores
 from apps.dashboard.overview.services import Service, status_line, visible_services
@@ -97,7 +97,7 @@ class Overview:
 
     @property
     def parameters(self) -> dict[str, str]:
-        """These parameters choose its period in an address."""
+        """Returns the query parameters that select this period."""
         if self.days:
             return {"from": str(self.days.first), "to": str(self.days.last)}
         return {"period": str(self.period)}
@@ -128,9 +128,12 @@ class Overview:
 
     @cached_property
     def _open_defects(self) -> list[tuple[int, bool]]:
-        """The service of each, and whether it is critical. The tested service stands in for one of another team."""
+        """Returns the service of each open defect, and whether the defect is critical.
+
+        The tested service stands in for one of another team.
+        """
         defects = defects_open_at(self.end) if self.is_past else finding_list.open_defects()
-        habits = defects.order_by().annotate(habit=finding_list.habit()).values("habit")
+        habits = defects.order_by().annotate(habit=finding_list.habit_expression()).values("habit")
         rows = habits.annotate(worst=Max("harm")).values_list("service", "target", "worst", "habit")
         return [
             (service if service in self.services else tested, kinds.severity(harm) == kinds.CRITICAL)
@@ -139,7 +142,7 @@ class Overview:
 
     @cached_property
     def _compared(self) -> _changes.Changes:
-        return _changes.between(self.start, self.end)
+        return _changes.changes_between(self.start, self.end)
 
     @cached_property
     def _events(self) -> list[DefectEvent]:
@@ -167,7 +170,7 @@ class Overview:
         new = {event.habit for event in self._events if event.kind != "fixed"}
         fixed = {event.habit for event in self._events if event.kind == "fixed"}
         known = None if self.days else self._snapshots.times(self.period, self.end)
-        uptime, incidents = story.period(self.start, self.end, known)
+        uptime, incidents = story.summarize_period(self.start, self.end, known)
         return KeyFigures(
             open_defects=len(self._open_defects),
             critical_defects=sum(is_critical for _, is_critical in self._open_defects),
@@ -179,7 +182,7 @@ class Overview:
             open_incidents=0
             if self.is_past
             else sum(not summary.incident.doubt for summary in self._open_incidents),
-            **of_runs(self.start, self.end),
+            **run_figures(self.start, self.end),
         )
 
     @property
@@ -188,7 +191,7 @@ class Overview:
 
     @cached_property
     def changes(self) -> Excerpt[ChangeRow]:
-        items = merged(self._compared.changes, self._events)
+        items = merge_changes(self._compared.changes, self._events)
         limit = MAX_CHANGES if self.has_all_changes else FIRST_CHANGES
         return Excerpt(rows_of(items[:limit], self.services, is_public=self.is_public), len(items[limit:]))
 
@@ -202,7 +205,7 @@ class Overview:
 
     @property
     def comparison(self) -> str:
-        return comparison(self._compared)
+        return describe_comparison(self._compared)
 
     @cached_property
     def _table(self) -> Table:
@@ -213,14 +216,14 @@ class Overview:
 
     @cached_property
     def _ranked(self) -> list[Application]:
-        return self._table.ranked()
+        return self._table.rank_applications()
 
     @cached_property
     def _at_end(self) -> dict[int, states.ApplicationAtMoment]:
-        """The applications that have a row, and those that may have had objectives."""
-        limited = objectives.stored().keys()
+        """Returns the state at the period's end of each application with a row or possible objectives."""
+        limited = objectives.stored_objectives().keys()
         wanted = (one for one in self._ranked if self.is_past or not limited.isdisjoint(one.labels))
-        return states.at_moment({one.entry for one in (*self.listing.rows, *wanted)}, self.end)
+        return states.applications_at({one.entry for one in (*self.listing.rows, *wanted)}, self.end)
 
     @cached_property
     def listing(self) -> paging.Listing:
@@ -243,11 +246,14 @@ class Overview:
 
     @cached_property
     def fix_first(self) -> list[DefectRow]:
-        rows = finding_list.open_defects().values_list("pk", finding_list.habit())[: MAX_DEFECTS * MAX_CALLS]
+        """Returns the most harmful open defects, with one row for those that share a cause."""
+        rows = finding_list.open_defects().values_list("pk", finding_list.habit_expression())[
+            : MAX_DEFECTS * MAX_CALLS
+        ]
         habits = wording.by_habit(rows, lambda row: row[1])[:MAX_DEFECTS]
         calls = {own[0][0]: len(own) for own in habits}
         first = finding_list.open_defects().filter(pk__in=calls)
-        return [describe(row, calls[row.pk], is_public=self.is_public) for row in first]
+        return [describe_defect(row, calls[row.pk], is_public=self.is_public) for row in first]
 
     @property
     def nothing_to_fix(self) -> str:
@@ -257,7 +263,7 @@ class Overview:
 
     @cached_property
     def needs(self) -> list[attention.Item]:
-        """These may quote errors, so only the page and the API have them."""
+        """Returns what needs attention. It may quote errors, so only the page and the API have it."""
         tested = ((key, self.services[key].name, one.tested_at) for key, one in self._present_scores.items())
         return attention.for_overview(tested)
 
@@ -277,7 +283,7 @@ class Overview:
 
     @property
     def headline(self) -> str:
-        """The worst news in one line."""
+        """Returns the worst news in one line."""
         if bad := [change for change in self.changes.rows if not change.is_good]:
             return f"{bad[0].label}: {bad[0].subject}{', and more' if bad[1:] else ''}"
         if self.incidents.rows:

@@ -19,8 +19,8 @@ class DefectRow:
     url: str
 
 
-def describe(row: Finding, calls: int = 1, *, is_public: bool) -> DefectRow:
-    found = veiled.public(row.shown) if is_public else row.shown
+def describe_defect(row: Finding, calls: int = 1, *, is_public: bool) -> DefectRow:
+    found = veiled.public_finding(row.shown) if is_public else row.shown
     where = row.where if calls == 1 else f"on {calls:,} calls of {found.service}"
     text = quoted_bodies.without_bodies(found.text) if is_public else found.text
     return DefectRow(

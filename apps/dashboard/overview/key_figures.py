@@ -48,7 +48,7 @@ class Tile(NamedTuple):
     note: str
 
 
-def of_runs(start: datetime, end: datetime) -> dict[str, Any]:
+def run_figures(start: datetime, end: datetime) -> dict[str, Any]:
     results = results_between(start, end)
     totals, recoveries = totals_of(results), recoveries_of(results)
     return {
@@ -67,27 +67,27 @@ def of_runs(start: datetime, end: datetime) -> dict[str, Any]:
 
 def tiles(figures: KeyFigures, period: Period | None) -> list[Tile]:
     return [
-        Tile("defects", "Open defects", *_defects(figures)),
-        Tile("recovery", "Median recovery time", *_recovery(figures, period)),
-        Tile("runs", "Runs passed", *_runs(figures)),
-        Tile("uptime", "Uptime", *_uptime(figures)),
+        Tile("defects", "Open defects", *_defects_tile(figures)),
+        Tile("recovery", "Median recovery time", *_recovery_tile(figures, period)),
+        Tile("runs", "Runs passed", *_runs_tile(figures)),
+        Tile("uptime", "Uptime", *_uptime_tile(figures)),
     ]
 
 
-def _listed(**numbers: int) -> str:
+def _join_counts(**numbers: int) -> str:
     return " · ".join(f"{number:,} {word}" for word, number in numbers.items() if number)
 
 
-def _defects(f: KeyFigures) -> tuple[str, str, str]:
+def _defects_tile(f: KeyFigures) -> tuple[str, str, str]:
     if not f.open_defects and not f.tested_services:
         return "Unknown", "unknown", "no scores were recorded" if f.runs else "no service was tested yet"
-    note = _listed(critical=f.critical_defects, new=f.new_defects, fixed=f.fixed_defects)
+    note = _join_counts(critical=f.critical_defects, new=f.new_defects, fixed=f.fixed_defects)
     tone = "bad" if f.open_defects else "ok"
     return f"{f.open_defects:,}", tone, note or f"in {count(f.tested_services, 'tested service')}"
 
 
-def _recovery(f: KeyFigures, period: Period | None) -> tuple[str, str, str]:
-    """A longer median gets no color, since other experiments may have run. Changes says what got worse."""
+def _recovery_tile(f: KeyFigures, period: Period | None) -> tuple[str, str, str]:
+    """Returns the tile's value, tone and note. A longer median gets no color, as other tests may have run."""
     value = capitalize(recovery_time(f.recovery_time, broken=f.not_recovered > 0, measured=f.measured > 0))
     before = f.recovery_time_before
     note = f"{'none measured' if before is None else seconds(before)} {BEFORE[period] if period else 'in the period before'}"
@@ -96,14 +96,14 @@ def _recovery(f: KeyFigures, period: Period | None) -> tuple[str, str, str]:
     return value, "unknown" if f.recovery_time is None else "", note
 
 
-def _runs(f: KeyFigures) -> tuple[str, str, str]:
-    counts = _listed(failed=f.failed, inconclusive=f.runs - f.passed - f.failed, scheduled=f.scheduled)
+def _runs_tile(f: KeyFigures) -> tuple[str, str, str]:
+    counts = _join_counts(failed=f.failed, inconclusive=f.runs - f.passed - f.failed, scheduled=f.scheduled)
     left_out = f"{count(f.repeats, 'repeat')} of Verify fix not counted" if f.repeats else ""
     note = " · ".join(filter(None, (counts, left_out))) or "in this period"
     return (f"{f.passed:,} of {f.runs:,}", "", note) if f.runs else ("No runs", "unknown", note)
 
 
-def _uptime(f: KeyFigures) -> tuple[str, str, str]:
+def _uptime_tile(f: KeyFigures) -> tuple[str, str, str]:
     still_open = f" ({f.open_incidents:,} open)" if f.open_incidents else ""
     note = f"{count(f.incidents, 'incident')}{still_open}, experiments excluded"
     if f.uptime is None:

@@ -24,11 +24,12 @@ class PastScores:
         return self._scores
 
     def earlier_scores(self, keys: set[int]) -> dict[int, list[int]]:
-        """A past period has no sparklines."""
+        """Returns nothing, since a past period has no sparklines."""
         return {}
 
 
 def store_changes() -> None:
+    """Stores the present score of each service whose score or last test has changed."""
     now, services = timezone.now(), set(Target.objects.values_list("pk", flat=True))
     before = PastScores(services, now).service_scores()
     present = {

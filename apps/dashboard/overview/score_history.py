@@ -20,13 +20,13 @@ def earlier_scores(services: Sequence[Target]) -> dict[int, list[int]]:
         own = found.get(service.pk, [])
         steps = sorted(trial.age for trial in own if trial.run in assessed)  # an assessment is one point
         ages = sorted({*steps[:1], *(t.age for t in own if t.run not in assessed)})[1:MAX_POINTS]
-        then = (_as_of(own, age) for age in reversed(ages))
+        then = (_trials_as_of(own, age) for age in reversed(ages))
         totals = (resilience.score(known, trials.area, trials.possible(service)).total for known in then)
         earlier[service.pk] = [total for total in totals if total is not None]
     return earlier
 
 
-def _as_of(newest_first: Sequence[resilience.Trial], age: float) -> list[resilience.Trial]:
-    """Returns the trials that counted so many days ago, with the age that they had then."""
+def _trials_as_of(newest_first: Sequence[resilience.Trial], age: float) -> list[resilience.Trial]:
+    """Returns the trials that counted `age` days ago, with the age that they had then."""
     latest = {(t.faults, t.data is None): t for t in reversed(newest_first) if t.age >= age}
     return [replace(trial, age=trial.age - age) for trial in latest.values()]

@@ -23,7 +23,7 @@ class Service(NamedTuple):
     nodes: list[bool | None]  # whether each is up
 
     def status(self, *, is_under_test: bool) -> tuple[str, bool]:
-        """Returns a few words, and whether they mean a real outage."""
+        """Returns the service's health in a few words, and whether that is a real outage."""
         if self.state != UNHEALTHY:
             return {UP: "", UNCHECKED: "no recent checks"}.get(self.state, self.state), False
         up, total = sum(map(bool, self.nodes)), len(self.nodes)
@@ -40,7 +40,7 @@ def visible_services(now: datetime) -> dict[int, Service]:
     nodes = defaultdict(list)
     for key, is_up in Node.objects.order_by().values_list("target", "up"):
         nodes[key].append(is_up)
-    services, stale = {}, _stale(now)
+    services, stale = {}, _services_without_recent_checks(now)
     rows = Target.objects.values_list(
         "pk", "name", "kind", "paused", "maintenance_until", "entry_error", "problem"
     )
@@ -58,7 +58,7 @@ def visible_services(now: datetime) -> dict[int, Service]:
     return services
 
 
-def _stale(now: datetime) -> set[int]:
+def _services_without_recent_checks(now: datetime) -> set[int]:
     """Returns the services whose monitoring has stopped, by the rule of status pages."""
     late = Watch.objects.filter(looked_at__lt=now - MAX_SILENCE)
     rows = late.values_list("target", "looked_at", "target__look_every")
@@ -66,7 +66,7 @@ def _stale(now: datetime) -> set[int]:
 
 
 def status_line(services: Collection[Service]) -> str:
-    """`All 12 services are up.`, or how many are not and why."""
+    """Returns `All 12 services are up.`, or how many are in each state."""
     numbers, total = Counter(service.state for service in services), len(services)
     if numbers[UP] == total > 1:
         return f"All {total:,} services are up."

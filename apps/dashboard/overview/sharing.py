@@ -10,14 +10,14 @@ from django.http import Http404, HttpResponse
 from django.utils import timezone
 
 from apps.dashboard.models import OverviewShare
-from apps.dashboard.overview.choice import of_period
+from apps.dashboard.overview.choice import overview_for_period
 from apps.dashboard.overview.content import Overview
 from apps.reports.files import pdf
 from apps.reports.services import expiry
 
 
 def links_of(user: Any) -> QuerySet[OverviewShare]:
-    """A link shows the teams of its maker, so only the maker and administrators may see it."""
+    """Returns the user's own links, or all for an administrator, since a link shows its maker's teams."""
     links = OverviewShare.objects.select_related("user")
     return links if user.is_superuser else links.filter(user=user)
 
@@ -35,11 +35,11 @@ def share(user: Any, overview: Overview, days: object) -> OverviewShare:
 
 
 def overview_of(link: OverviewShare) -> Overview:
-    return replace(of_period(link.period, link.first_day, link.last_day), is_public=True)
+    return replace(overview_for_period(link.period, link.first_day, link.last_day), is_public=True)
 
 
 def time_zone(name: str) -> tzinfo:
-    """Falls back to UTC, since a browser may know newer zones than this host. Each time names its zone."""
+    """Returns the named zone, or UTC, since a browser may know newer zones than this host."""
     try:
         return ZoneInfo(name)
     except (KeyError, ValueError, OSError):
@@ -47,7 +47,7 @@ def time_zone(name: str) -> tzinfo:
 
 
 def download(overview: Overview, form: str, zone: tzinfo) -> HttpResponse:
-    """Raises Refused if this host can't make a PDF."""
+    """Returns the Overview as a PDF download. Raises Refused if this host can't make one."""
     if form != "pdf":
         raise Http404
     style = (pdf.STATIC / "css/overview.css").read_text(encoding="utf-8")

@@ -33,14 +33,14 @@ class ServiceScore(NamedTuple):
 
 
 class Snapshots:
-    """The latest ones of the given services, if they are recent."""
+    """The recent snapshots of the given services. It computes what has changed since."""
 
     def __init__(self, services: set[int]) -> None:
         self._services = services
         self._at = _taken_at()
         if not self._at and len(services) >= Snapshot.MIN_SERVICES:
             with suppress(DatabaseError), everything():  # the page is only slower without them
-                take()
+                take_snapshots()
             self._at = _taken_at()
         rows = Snapshot.objects.values_list("pk", *ServiceScore._fields) if self._at else ()
         self._stored = {
@@ -63,20 +63,20 @@ class Snapshots:
         return known | _service_scores(self._changed) if self._changed else known
 
     def times(self, period: Period, end: datetime) -> list[tuple[float, float]] | None:
-        """Returns None unless the snapshots were taken at about that time."""
+        """Returns each service's good and bad times in the period, or None unless taken at about `end`."""
         if not self._at or abs(self._at - end) > MAX_AGE:
             return None
         return [checks[str(period)] for checks in Snapshot.objects.values_list("checks", flat=True)]
 
 
-def take() -> None:
+def take_snapshots() -> None:
     now, services, before = timezone.now(), Target.objects.in_bulk(), _taken_at()
     service_scores = _service_scores(services.values())
     scores = _stored_scores(services.keys() - _changed_since(before)) if before else {}
     changed = [service for key, service in services.items() if key not in scores]
     for i in range(0, len(changed), BATCH):
         scores |= earlier_scores(changed[i : i + BATCH])
-    checks = {str(period): story.times(now - timedelta(days=period), now) for period in Period}
+    checks = {str(period): story.uptime_by_service(now - timedelta(days=period), now) for period in Period}
     rows = [
         Snapshot(
             target_id=key,

@@ -17,7 +17,7 @@ WIDTH, HEIGHT = 64, 24  # of a sparkline, in pixels
 
 @register.simple_tag(takes_context=True)
 def link(context: template.Context, url: str, text: str) -> str:
-    """Leaves out the link for a PDF and for readers without a login."""
+    """Returns the text as a link, or plain for a PDF and for readers without a login."""
     return text if context.get("paper") or not url else format_html('<a href="{}">{}</a>', url, text)
 
 
@@ -29,13 +29,13 @@ def unbroken(text: str) -> str:
 
 @register.filter
 def clock(at: datetime) -> str:
-    """`Mon 17 Dec 14:40 CET`, in the active time zone."""
+    """Formats a time as `Mon 17 Dec 14:40 CET`, in the active time zone."""
     return dateformat.format(timezone.localtime(at), "D j M H:i T")
 
 
 @register.filter
 def local_time(at: datetime) -> str:
-    """As `clock`, until a browser converts it to its own zone."""
+    """Returns a `<time>` element, which the browser converts to its own zone."""
     return format_html('<time datetime="{}" data-form="moment">{}</time>', at.isoformat(), clock(at))
 
 

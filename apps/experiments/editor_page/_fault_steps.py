@@ -20,7 +20,7 @@ from apps.experiments.editor_page.choices import (
 from apps.experiments.editor_page.draft import NODE_PARAMETERS, Draft
 from apps.experiments.editor_page.watched_form import text_field
 from engine.faults import REGISTRY as FAULTS
-from engine.faults import named as named_fault
+from engine.faults import find_fault_class as named_fault
 from engine.inspection import catalogue
 from engine.target import Target as EngineTarget
 from engine.target import places
@@ -70,7 +70,7 @@ class FaultSteps:
             choices=partial(self._fault_choices, service),
             required=False,
             widget=FaultSelect(reasons, attrs=REDRAW),
-            help_text=catalogue.first(FAULTS.get(kind)) if kind in FAULTS else "",
+            help_text=catalogue.first_paragraph(FAULTS.get(kind)) if kind in FAULTS else "",
         )
         self.form.fields[f"step-{step}-at"] = text_field(
             "at", "When the fault starts, counted from the end of the baseline.", "0s"
@@ -117,7 +117,7 @@ class FaultSteps:
                 self._add_topology_fields(prefix, service)
 
     def _fault_choices(self, service: str) -> list[tuple[str, list[tuple[str, str]]]]:
-        """The faults by group, with the available ones first in each."""
+        """Returns the faults by group, with the available ones first in each."""
         reasons = self._reasons(service)
 
         def choice(fault: catalogue.Entry) -> tuple[str, str]:

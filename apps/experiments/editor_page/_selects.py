@@ -44,7 +44,7 @@ class FaultSelect(OfferSelect):
         option["attrs"] |= {
             "data-title": label,
             "data-group": fault.breaks,
-            "data-about": catalogue.first(fault),
+            "data-about": catalogue.first_paragraph(fault),
             "data-why": self.reasons[value] or False,
         }
         return option

@@ -9,7 +9,7 @@ from apps.targets.dependencies import find_beside
 from apps.targets.documents import lost_places
 from apps.targets.guard_rails import why_not_allowed
 from apps.targets.models import Target as Service
-from apps.targets.services import named
+from apps.targets.services import service_named
 from engine.clients.shared.client_choice import why_not_compatible
 from engine.drivers.outgoing import way_of
 from engine.errors import BadInput, EngineError
@@ -43,7 +43,7 @@ def faults_offered(target: Target, *, outgoing: bool = False) -> dict[str, str]:
 
     With `outgoing`, it is enough that a node supports it with `to`.
     """
-    reasons, registered = {}, named(target.name, target.environment)
+    reasons, registered = {}, service_named(target.name, target.environment)
     outgoing = outgoing and _reaches_calls(target)
     is_local = all(node.control == "process" for node in target.nodes)
     for name, fault in FAULTS:
@@ -62,7 +62,7 @@ def _reaches_calls(target: Target) -> bool:
     """Without root or `exec`, a fault reaches only the calls to a dependency behind a link."""
     if os.geteuid() == 0 or any(way_of(node) != "link" for node in target.nodes[:MAX_ASKED]):
         return True
-    dependencies = filter(None, (named(name, target.environment) for name in target.depends_on))
+    dependencies = filter(None, (service_named(name, target.environment) for name in target.depends_on))
     return any(node.upstream for dependency in dependencies for node in dependency.nodes.all())
 
 
@@ -73,7 +73,7 @@ def needs_destination(fault: str, target: Target) -> bool:
 
 def service_of_step(name: str, target: Target) -> Target:
     """Returns the service that a fault names, or else the target."""
-    other = named(name, target.environment) if name else None
+    other = service_named(name, target.environment) if name else None
     return other.to_engine() if other else target
 
 
@@ -126,7 +126,7 @@ def nodes_offered(target: Target, now: str) -> Choices:
 
 def places_offered(target: Target) -> list[Place]:
     """Returns the zones and hosts of the target's application."""
-    row = named(target.name, target.environment)
+    row = service_named(target.name, target.environment)
     return places_in(lost_places.candidates(row, ()) if row else [target])
 
 

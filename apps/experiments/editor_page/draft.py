@@ -26,7 +26,7 @@ from apps.experiments.editor_page.choices import (
 )
 from apps.experiments.editor_page.watched_draft import compared
 from apps.targets.applications import objectives
-from apps.targets.services import named
+from apps.targets.services import service_named
 from engine import alerts
 from engine.errors import Problem
 from engine.experiment import DEPENDENTS, STEP_KEYS
@@ -39,7 +39,7 @@ from engine.formats import units
 from engine.formats.json_object import Json
 from engine.probes import REGISTRY as PROBES
 from engine.target import Target
-from engine.target.topology import in_one_line, separate
+from engine.target.topology import join_links, split_links
 from engine.workloads import REGISTRY as WORKLOADS
 
 PATHS = {
@@ -170,7 +170,7 @@ class Draft:
             if takes_destination(kind):
                 self.values.setdefault(f"step-{step}-{kind}-to", "")
             if isinstance(links := data[kind].get("links"), list):
-                self.values[f"step-{step}-{kind}-links"] = in_one_line(list(map(str, links)))
+                self.values[f"step-{step}-{kind}-links"] = join_links(list(map(str, links)))
 
     @property
     def probe_name(self) -> str:
@@ -183,7 +183,7 @@ class Draft:
 
     def aim(self, target: Target, previous: Target | None = None) -> None:
         """Selects a target. Only what was a default for the `previous` one changes."""
-        limit, row = "expect_users_recover_within", named(target.name, target.environment)
+        limit, row = "expect_users_recover_within", service_named(target.name, target.environment)
         label = row.label if row else target.name
         if not self.base and self.values.get(limit) == _usual_outage(self.values.get("drawn_for", "")):
             self.values[limit] = _usual_outage(label)
@@ -404,7 +404,7 @@ class Draft:
             if self.by_links(step):
                 result[kind] = {k: v for k, v in result[kind].items() if k not in NODE_PARAMETERS}
                 if links := result[kind].get("links"):
-                    result[kind]["links"] = separate(links)
+                    result[kind]["links"] = split_links(links)
         return result
 
     def by_links(self, step: str) -> bool:

@@ -177,7 +177,7 @@ class Editor:
         if self.mode == "form":
             self.form = EditorForm(self.draft, bound=True)
             if not self.form.is_valid():
-                self.newer = newer_versions.find(self.instance, self.version) if self.instance else None
+                self.newer = newer_versions.find_newer(self.instance, self.version) if self.instance else None
                 return None
             document = self.form.document
         try:

@@ -19,7 +19,7 @@ from apps.experiments.editor_page.draft import Draft
 from apps.experiments.editor_page.summaries import IMPACT_LIMITS, section_of
 from apps.experiments.editor_page.watched_form import WatchedForm, WatchedService, text_field
 from apps.targets.models import Target
-from apps.targets.services import named
+from apps.targets.services import service_named
 from engine.errors import BadInput, Problem
 from engine.experiment.documents import ExperimentDocument
 from engine.experiment.load import LoadCommand
@@ -112,7 +112,7 @@ class EditorForm(forms.Form):
         self._fault_steps = FaultSteps(self, self.draft, target, beside)
         for step in self.draft.steps:
             self._fault_steps.add_fields(step)
-        self.watched = WatchedForm(named(target.name, target.environment), self.draft)
+        self.watched = WatchedForm(service_named(target.name, target.environment), self.draft)
         self.fields.update(self.watched.fields(REDRAW))
 
     def _add_parameter_fields(self, name: str, registry: Any) -> None:

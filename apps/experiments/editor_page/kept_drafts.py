@@ -29,9 +29,9 @@ class Found:
         return not (self.is_elsewhere or self.is_outdated)
 
 
-def find(request: HttpRequest, experiment: Experiment | None, address: str) -> Found | None:
-    """The user's draft at `address`, or else their latest one under its path."""
-    rows = _of_user(request).filter(address__startswith=address.partition("?")[0]).exclude(sealed="")
+def find_draft(request: HttpRequest, experiment: Experiment | None, address: str) -> Found | None:
+    """Returns the user's draft at `address`, or else their latest one under the same path."""
+    rows = _drafts_of_user(request).filter(address__startswith=address.partition("?")[0]).exclude(sealed="")
     rows = rows.filter(edited_at__gt=timezone.now() - LIFETIME)
     for row in sorted(rows, key=lambda row: row.address != address):
         with suppress(Refused):  # sealed with an earlier key
@@ -42,34 +42,34 @@ def find(request: HttpRequest, experiment: Experiment | None, address: str) -> F
     return None
 
 
-def keep(request: HttpRequest) -> None:
+def save_draft(request: HttpRequest) -> None:
     """Stores the posted fields. All are sealed, since unfinished YAML may have a secret anywhere."""
     fields, edited_at = request.POST.copy(), timezone.now()
     fields.pop("csrfmiddlewaretoken", None)
     with suppress(ValueError, OverflowError, OSError):
         edited_at = min(edited_at, datetime.fromtimestamp(float(request.POST.get("edited_at", "")), UTC))
-    _store(request, credentials.seal(fields.urlencode()), edited_at)
+    _store_unless_newer(request, credentials.seal(fields.urlencode()), edited_at)
 
 
-def drop(request: HttpRequest) -> None:
-    """Leaves an empty row, so that a change that is still on its way does not bring the draft back."""
-    _store(request, "", timezone.now())
+def discard_draft(request: HttpRequest) -> None:
+    """Empties the draft. The row stays, so that a change that is still on its way can't bring it back."""
+    _store_unless_newer(request, "", timezone.now())
 
 
-def _store(request: HttpRequest, sealed: str, edited_at: datetime) -> None:
-    """Requests may overtake each other: the latest edit wins."""
+def _store_unless_newer(request: HttpRequest, sealed: str, edited_at: datetime) -> None:
+    """Stores the draft unless a later edit has overtaken this request, and deletes old drafts."""
     values = {"sealed": sealed, "edited_at": edited_at}
     address = request.get_full_path()[: KeptDraft.MAX_ADDRESS]
     assert request.user.is_authenticated
     row, is_new = KeptDraft.objects.get_or_create(values, user=request.user, address=address)
     if is_new:
-        surplus = list(_of_user(request).values_list("pk", flat=True)[MAX_DRAFTS:])
+        surplus = list(_drafts_of_user(request).values_list("pk", flat=True)[MAX_DRAFTS:])
         KeptDraft.objects.filter(pk__in=surplus).delete()
         KeptDraft.objects.filter(edited_at__lte=timezone.now() - LIFETIME).delete()
     else:
         KeptDraft.objects.filter(pk=row.pk, edited_at__lt=edited_at).update(**values)
 
 
-def _of_user(request: HttpRequest) -> QuerySet[KeptDraft]:
+def _drafts_of_user(request: HttpRequest) -> QuerySet[KeptDraft]:
     assert request.user.is_authenticated
     return KeptDraft.objects.filter(user=request.user).order_by("-edited_at")

@@ -13,17 +13,17 @@ from engine.experiment.links import (
     Carrier,
     Link,
     carrier_of,
+    describe_open_choice,
     link_count,
     listed_links,
     sample,
-    unsettled,
 )
 from engine.experiment.sizes import MAX_ENTRIES
 from engine.faults import REGISTRY as FAULTS
 from engine.formats.json_object import Json
 from engine.parameters import build
 from engine.target import Target as EngineTarget
-from engine.target.topology import Cuts, by_link, topology_of
+from engine.target.topology import Cuts, list_links, topology_of
 
 LINKS_PER_NODE = 2  # blocked links that the map of a large service gets
 
@@ -62,7 +62,7 @@ def preview_links(document: Any, target: Target) -> LinkPreview:
                 preview.editable, preview.kind = fault_cuts, _kind(step)
             preview.steps.append(i)
             cuts |= fault_cuts
-    blocked = by_link(cuts)
+    blocked = list_links(cuts)
     preview.cut, preview.total = len(blocked), link_count(engine)
     most = LINKS_PER_NODE * len(engine.nodes)
     preview.sampled = len(engine.nodes) > MAX_MESH and len(blocked) > most
@@ -101,8 +101,8 @@ def _cuts(fault: Any, target: EngineTarget, leader: str | None, preview: LinkPre
     except EngineError as error:
         preview.problems.append(str(error))
         return frozenset()
-    open = unsettled(topology, target, leader)
-    preview.lines.append(topology.line() + fault.narrowed() + (f"; {open}" if open else ""))
+    open = describe_open_choice(topology, target, leader)
+    preview.lines.append(topology.line() + fault.describe_ports_and_answer() + (f"; {open}" if open else ""))
     return cuts
 
 

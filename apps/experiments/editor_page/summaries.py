@@ -98,7 +98,7 @@ def _workload(values: Mapping[str, str]) -> str:
     name = values.get("workload", "")
     if name not in WORKLOADS:
         return "None: only journeys can check data"
-    return f"{catalogue.title('workloads', name)}: {uncapitalize(catalogue.first(WORKLOADS.get(name))).rstrip('.')}"
+    return f"{catalogue.title('workloads', name)}: {uncapitalize(catalogue.first_paragraph(WORKLOADS.get(name))).rstrip('.')}"
 
 
 def _joined(parts: Iterable[str]) -> str:

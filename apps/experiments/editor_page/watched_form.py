@@ -13,7 +13,7 @@ from apps.experiments.editor_page.draft import Draft
 from apps.experiments.editor_page.watched_draft import prefix
 from apps.targets.models import Target
 from apps.targets.names import keys_in
-from apps.targets.services import dependents, named
+from apps.targets.services import dependents, service_named
 from engine.experiment import DEPENDENTS
 from engine.probes import REGISTRY as PROBES
 
@@ -127,7 +127,7 @@ def watched_kinds(target: Target, ticked: Iterable[str]) -> dict[str, str]:
     names = list(ticked)
     services = dependents(target) if DEPENDENTS in names else []
     services += [
-        other for name in names if (other := named(name, target.environment.name)) and other != target
+        other for name in names if (other := service_named(name, target.environment.name)) and other != target
     ]
     return {service.name: service.kind for service in services}
 

@@ -15,7 +15,7 @@ MAX_SERVICES = 24  # on the map
 
 
 class Application:
-    """All services if they fit on the map. Otherwise those that are nearest to the `wanted` ones.
+    """The services on the map: all if they fit, or else those nearest to the `wanted` ones.
 
     With an `entry` service, it has only the services of that application.
     """
@@ -38,7 +38,7 @@ class Application:
         self._producers: dict[int, list[Target]] = {}
 
     def _nearest(self, keys: list[int]) -> list[int]:
-        """Dependents come first, since users call one of them."""
+        """Returns these services and their nearest neighbors. Dependents come first, as users call those."""
         neighbors = {key: list(callers) for key, callers in self._callers.items()}
         for key, callers in self._callers.items():
             for caller in callers:
@@ -64,7 +64,7 @@ class Application:
         return any(node.address in entries for node in service.nodes.all())
 
     def feeders(self, service: Target) -> list[Target]:
-        """The services that can give work to the service or its dependents, where these are workers."""
+        """Returns the services that can give work to the workers among this service and its dependents."""
         workers = [row for row in (service, *self.dependents(service)) if row.kind == WORKER]
         found: list[Target] = []
         for worker in workers:  # it grows: one worker may fill the queue of another
@@ -76,7 +76,7 @@ class Application:
         return found
 
     def producers(self, service: Target) -> list[Target]:
-        """The `feeders` that have a journey with an effect."""
+        """Returns the services that give work to this one's workers, and have a journey with a data check."""
         if service.pk not in self._producers:
             self._producers[service.pk] = _with_data_checks(self.feeders(service))
         return self._producers[service.pk]
@@ -85,12 +85,12 @@ class Application:
         return bool(_with_data_checks([service]))
 
     def entry(self, service: Target) -> Target:
-        """Where users reach the service. They reach a worker by its jobs, and only a journey can show that."""
+        """Returns where users reach the service. For a worker, that is a service whose journey gives it jobs."""
         entry = self._outermost(service)
         return next(iter(self.producers(service)), entry) if entry.kind == WORKER else entry
 
     def front(self, service: Target) -> Target | None:
-        """The web service at which a new journey would most likely give work to the worker."""
+        """Returns the web service at which a new journey would most likely give work to the worker."""
         entries = [self._outermost(row) for row in self.feeders(service)]
         return next((row for row in entries if row.kind == "http"), None)
 
@@ -118,5 +118,5 @@ def _with_data_checks(rows: list[Target]) -> list[Target]:
     return [
         row
         for row, own in zip(rows, stored, strict=True)
-        if any(journey.effects for journey in journeys.of_service(own))
+        if any(journey.effects for journey in journeys.stored_journeys_of(own))
     ]

@@ -47,7 +47,7 @@ class FailoverRecipe(Recipe):
 
     @cached_property
     def planned(self) -> ways.Failover:
-        """Asks the nodes for their timeouts. Raises Refused."""
+        """Plans the failover, asking the nodes for their timeouts. Raises Refused."""
         service = self.service
         if service.connection.get("port_only"):
             raise Refused(f"Can't write to {service.name} without a login.", "Add one to the service.")
@@ -57,7 +57,7 @@ class FailoverRecipe(Recipe):
                 "Add its other nodes, or choose your own command.",
             )
         command, is_live = self.values.get("command", ""), bool(calls.watchable_service(service).nodes)
-        return ways.plan(service.to_engine(), self.way, command, live=is_live)
+        return ways.plan_store_failover(service.to_engine(), self.way, command, live=is_live)
 
     @property
     def name(self) -> str:
@@ -84,10 +84,13 @@ class FailoverRecipe(Recipe):
             "recovery": document["recovery"] | {"timeout": f"{self.planned.store.recovery_timeout}s"},
         }
 
-    def _check(self, row: Target) -> Json:
-        """A health page that writes to the store can fail now and then. That must not keep the run from starting."""
+    def _health_check(self, row: Target) -> Json:
+        """Returns a service's health check. Beside journeys, it tolerates some failures.
+
+        A health page that writes to the store can fail now and then. That must not keep the run from starting.
+        """
         is_secondary = row != self.service and self._has_journeys
-        return super()._check(row) | ({"tolerance": BESIDE_JOURNEYS} if is_secondary else {})
+        return super()._health_check(row) | ({"tolerance": BESIDE_JOURNEYS} if is_secondary else {})
 
     @cached_property
     def _has_journeys(self) -> bool:

@@ -107,7 +107,7 @@ class CommandField(forms.Field):
 
     def to_python(self, value: Any) -> str:
         try:
-            return failover_command.read((value or "").strip())
+            return failover_command.read_command((value or "").strip())
         except BadInput as error:
             raise forms.ValidationError(error.problems[0].message) from None
 
@@ -151,7 +151,7 @@ class StartForm(forms.Form):
         self.action = ACTIONS.get(given.get("action", ""), KILL)
         keys = [int(key) for key in re.findall(r"[0-9]{1,18}", given.get("target", ""))[:2]]
         self.application = Application(keys, entry)
-        self.service, self.called = self._selected(keys)
+        self.service, self.called = self._find_selection(keys)
         self.objectives = objectives.of_service(self.service)
         self.defaults = dict(DEFAULTS)
         if self.action == FAILOVER:
@@ -166,17 +166,19 @@ class StartForm(forms.Form):
         super().__init__({**self.defaults, "fault": self._usual_fault(), **given})
         self.why_outage_lasts = ""
         if self.service:
-            self._offer("nodes", self._nodes(self.service))
-            self._offer("workload", workloads(self.service))
+            self._set_choices("nodes", self._node_choices(self.service))
+            self._set_choices("workload", workloads(self.service))
             if self.action == ALERTS:
-                self._offer("fault", {"pause": "frozen", "stop": "stopped", "cut": "cut off"})
+                self._set_choices("fault", {"pause": "frozen", "stop": "stopped", "cut": "cut off"})
             elif self.action == FAILOVER:
-                self._offer("fault", FAILOVERS)
+                self._set_choices("fault", FAILOVERS)
             elif self.action == LOSE:
-                self._offer("fault", {"crash": "a crash", "cut": "a network cut"})
-                self._offer("place", {each.word: str(each) for each in self.application.places(self.service)})
+                self._set_choices("fault", {"crash": "a crash", "cut": "a network cut"})
+                self._set_choices(
+                    "place", {each.word: str(each) for each in self.application.places(self.service)}
+                )
             elif self.service.kind == WORKER:  # no call goes to it that could be cut off
-                self._offer("fault", {"kill": "killed"})
+                self._set_choices("fault", {"kill": "killed"})
             if look:
                 self.why_outage_lasts = outages.why_lasting(
                     self.action, self.application, self.service, self.called, self.data["nodes"]
@@ -201,7 +203,7 @@ class StartForm(forms.Form):
 
     @cached_property
     def list_entry(self) -> Target | None:
-        """The entry service of the application whose list gets the test. None if it is not clear which that is."""
+        """Returns the entry of the application whose list gets the test, or None if that is unclear."""
         if self.entry or not self.service:
             return self.entry
         keys = [one.entry for one in applications_with(self.service.pk)]
@@ -241,6 +243,7 @@ class StartForm(forms.Form):
         return "-".join(str(row.pk) for row in (self.service, self.called) if row)
 
     def accepts(self, service: Target) -> bool:
+        """Returns whether the chosen action can be applied to this service."""
         if self.action == DATA:
             return bool(workloads(service))
         if self.action == LOSE:
@@ -249,7 +252,8 @@ class StartForm(forms.Form):
             return is_store(service.to_engine()) and not self.application.is_entry_address(service)
         return not (self.action.takes_calls and all(node.portless for node in service.to_engine().nodes))
 
-    def _selected(self, keys: list[int]) -> tuple[Target | None, Target | None]:
+    def _find_selection(self, keys: list[int]) -> tuple[Target | None, Target | None]:
+        """Returns the selected service, and the service that it calls if a call is selected."""
         services = self.application.services
         rows = [services[key] for key in keys if key in services]
         if len(rows) == 2 and self.action.takes_calls and rows[1] in self.application.dependencies(rows[0]):
@@ -259,14 +263,14 @@ class StartForm(forms.Form):
             fitting = outermost_failovers(fitting) or fitting
         return fitting[0] if len(fitting) == 1 else None, None
 
-    def _offer(self, name: str, choices: Mapping[str, str]) -> None:
+    def _set_choices(self, name: str, choices: Mapping[str, str]) -> None:
         field = self.fields[name]
         assert isinstance(field, forms.ChoiceField)
         field.choices = list(choices.items())
         self.data = {name: next(iter(choices), ""), **self.data}
 
-    def _nodes(self, row: Target) -> dict[str, str]:
-        """The default comes first. The nodes of a selector change their names, so it offers none by name."""
+    def _node_choices(self, row: Target) -> dict[str, str]:
+        """Returns the choices of nodes, the default first. A selector's nodes are not named, as names change."""
         service = row.to_engine()
         single = {"one": "one node"} if row.selector else {node.name: node.name for node in service.nodes}
         if len(service.nodes) < 2:
@@ -276,7 +280,7 @@ class StartForm(forms.Form):
             single[chosen] = title  # it stays a choice while its node gives no answer
         single |= duties_offered(service)
         is_outage = self.action.takes_calls or self.action in (ALERTS, POWER)
-        is_whole = is_outage and blast_radius.allowed(service) >= len(service.nodes)
+        is_whole = is_outage and blast_radius.max_faulty_nodes(service) >= len(service.nodes)
         return {"all": "all nodes"} | single if is_whole else single | {"all": "all nodes"}
 
 
@@ -298,6 +302,6 @@ def workloads(service: Target) -> dict[str, str]:
     """Returns what each workload that runs on the service looks for."""
     if service.kind == WORKER:
         return {JOURNEYS: "lost writes"}
-    named = {kinds.of(service.kind).workload: "lost writes", STALE_READS: "stale reads"}
+    named = {kinds.facts_of(service.kind).workload: "lost writes", STALE_READS: "stale reads"}
     fitting = {name: title for name, title in named.items() if not why_not_compatible(name, service.kind)}
     return fitting if is_store(service.to_engine()) else {}

@@ -16,14 +16,14 @@ class Group(NamedTuple):
     calls: list[tuple[Target, Target, str]]  # the caller, the called service and their key
 
 
-def of(form: StartForm) -> list[Group]:
-    """Services that stand alone come last."""
+def build_groups(form: StartForm) -> list[Group]:
+    """Returns one map for each application, and a last one for the services that stand alone."""
     rows = form.application.services
     names = {key: row.name for key, row in rows.items()}
     found = applications(names, {key: row.kind for key, row in rows.items()})
     groups = []
     alone: dict[int, str] = {}
-    for linked in _linked(form, found):
+    for linked in _group_linked_applications(form, found):
         labels = (
             linked[0].labels
             if len(linked) == 1
@@ -32,15 +32,15 @@ def of(form: StartForm) -> list[Group]:
         if len(labels) == 1:
             alone |= labels
         else:
-            groups.append(_group(form, join(sorted(one.label for one in linked)), labels))
+            groups.append(_build_group(form, join(sorted(one.label for one in linked)), labels))
     groups.sort(key=lambda group: group.title.casefold())
     if alone:
-        groups.append(_group(form, "Other services" if groups else "", alone))
+        groups.append(_build_group(form, "Other services" if groups else "", alone))
     return groups
 
 
-def _linked(form: StartForm, found: list[Application]) -> list[list[Application]]:
-    """Applications that use the same service share a map, so that each service and call appears once."""
+def _group_linked_applications(form: StartForm, found: list[Application]) -> list[list[Application]]:
+    """Groups the applications that use the same service, so that each service and call appears once."""
     rows = form.application.services
     used = {
         one.entry: {
@@ -57,7 +57,7 @@ def _linked(form: StartForm, found: list[Application]) -> list[list[Application]
     return maps
 
 
-def _group(form: StartForm, title: str, labels: dict[int, str]) -> Group:
+def _build_group(form: StartForm, title: str, labels: dict[int, str]) -> Group:
     rows = [row for key, row in form.application.services.items() if key in labels]
     return Group(
         title,

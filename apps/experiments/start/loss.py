@@ -44,18 +44,20 @@ class LossRecipe(Recipe):
     def fault(self) -> Json:
         return {"lose": {self.place.kind: self.place.name, "by": self.values["fault"]}}
 
-    def _beside(self) -> list[Target]:
-        others = [row for row in self._hit() if row != self.service]
-        return list(dict.fromkeys([*super()._beside(), *others]))
+    def _also_watched(self) -> list[Target]:
+        others = [row for row in self._lost_nodes() if row != self.service]
+        return list(dict.fromkeys([*super()._also_watched(), *others]))
 
-    def _hit(self) -> dict[Target, list[str]]:
+    def _lost_nodes(self) -> dict[Target, list[str]]:
         """Returns the names of the lost nodes, by their service."""
         members = self.application.members(self.service)
         nodes = {row: [node.name for node in self.place.nodes_of(row.to_engine())] for row in members}
         return {row: names for row, names in nodes.items() if names}
 
     def sentences(self) -> Iterator[str]:
-        hit = join([f"{row.name} ({join(names, most=MAX_NAMES)})" for row, names in self._hit().items()])
+        hit = join(
+            [f"{row.name} ({join(names, most=MAX_NAMES)})" for row, names in self._lost_nodes().items()]
+        )
         lasts = f"{'at least ' if self.tests_rto else ''}{limit(self.duration, 'duration')}"
         if self.kills:
             yield format_html(

@@ -10,7 +10,7 @@ from engine.drivers.local import restarters
 def why_lasting(
     action: Action, application: Application, service: Target, called: Target | None, nodes: str
 ) -> str:
-    """In a sentence; "" where the outage may be shorter, or where that can't be told."""
+    """Returns why the outage lasts until the rollback, or "" if it may be shorter or that is unknown."""
     total, gone = len(service.nodes.all()), called or service
     callers = [service] if called else application.callers(service)
     is_optional = bool(callers) and all(gone.pk in caller.optional for caller in callers)

@@ -37,7 +37,7 @@ MAX_TIMEOUT = 60.0  # seconds
 
 @dataclass(frozen=True)
 class Recipe:
-    """The fault is on `service`, or on its calls to `called`. `values` are the form's cleaned fields."""
+    """Builds an experiment with a fault on `service`, or on its calls to `called`, from the form's `values`."""
 
     action: Action
     application: Application
@@ -47,7 +47,7 @@ class Recipe:
     rto: float | None = None  # of its application, if the experiment is to test that
 
     @classmethod
-    def of(cls, form: StartForm) -> "Recipe | None":
+    def from_form(cls, form: StartForm) -> "Recipe | None":
         if form.service and form.action.allowed and form.is_valid():
             return cls(
                 form.action,
@@ -77,7 +77,7 @@ class Recipe:
 
     @property
     def producers(self) -> list[Target]:
-        """The services whose journeys have effects that may need a worker which the fault affects."""
+        """Returns the services whose journeys store data through a worker that the fault may affect."""
         return self.application.producers(self.service)
 
     @property
@@ -100,7 +100,7 @@ class Recipe:
 
     @property
     def duty(self) -> str:
-        """Words such as `the coordinator of group billing`, if the fault selects its node by a duty."""
+        """Returns words such as `the coordinator of group billing`, if the fault selects its node by duty."""
         return blast_radius.duty_title(self.values["nodes"], self.service.to_engine())
 
     @property
@@ -122,12 +122,12 @@ class Recipe:
         return self._workload == STALE_READS
 
     def document(self, path: str) -> Json:
-        """`path` is that of the request which stands for users, if the stored journeys or checks do not."""
-        dependents, beside = self.application.dependents(self.service), self._beside()
+        """Returns the experiment's document. With a `path`, a journey requests that in place of users."""
+        dependents, beside = self.application.dependents(self.service), self._also_watched()
         document: Json = {
             "name": shorten(self.name, 90),
             "target": self.service.name,
-            "steady_state": [self._check(row) for row in (self.service, *dependents, *beside)],
+            "steady_state": [self._health_check(row) for row in (self.service, *dependents, *beside)],
             "watch": [DEPENDENTS, *(row.name for row in beside)],
             "baseline": templates.BASELINE,
             "faults": [{"at": "0s", **self._timing(), **self.fault()}],
@@ -147,7 +147,7 @@ class Recipe:
 
     @property
     def longest(self) -> float:
-        """The seconds that the fault lasts at most. Guard rails may leave it less than the RTO."""
+        """Returns the seconds that the fault lasts at most. Guard rails may leave it less than the RTO."""
         allowed = self.service.environment.max_duration or MAX_DURATION
         return max(self.duration, min(self._needed_for_rto, allowed))
 
@@ -157,7 +157,7 @@ class Recipe:
 
     def _timing(self) -> Json:
         until = {"until": Until(self.duration, recovered=True).text()} if self.tests_rto else {}
-        return {"for": _time(self.longest), **until}
+        return {"for": _format_duration(self.longest), **until}
 
     def fault(self) -> Json:
         where = {"nodes": [self.values["nodes"]], **({"to": self.called.name} if self.called else {})}
@@ -172,35 +172,41 @@ class Recipe:
             return {self.values["fault"]: where}
         if self.action == SLOW:
             direction = "to-node" if self.called else "from-node"  # both would add the delay twice
-            return {"latency": {**where, "delay": _time(self.values["delay"]), "direction": direction}}
+            return {
+                "latency": {**where, "delay": _format_duration(self.values["delay"]), "direction": direction}
+            }
         return {"partition": {**where, "between": "peers"} if self.splits_cluster else where}
 
     def _recovery(self) -> Json:
         if not self.producers:
             return templates.RECOVERY
-        brokers = (kinds.of(row.kind).redelivery for row in self.application.feeders(self.service))
-        return {**templates.RECOVERY, "redelivery": _time(max(RESUMING, *brokers))}
+        brokers = (kinds.facts_of(row.kind).redelivery for row in self.application.feeders(self.service))
+        return {**templates.RECOVERY, "redelivery": _format_duration(max(RESUMING, *brokers))}
 
     def _limits(self) -> Json:
         if self.action == ALERTS:
             labels = {"alert_labels": self.values["labels"]} if self.values["labels"] else {}
-            recovery = _time(self.duration + RESUMING)
-            return {"alert_within": _time(self.values["alert"]), **labels, "recover_within": recovery}
+            recovery = _format_duration(self.duration + RESUMING)
+            return {
+                "alert_within": _format_duration(self.values["alert"]),
+                **labels,
+                "recover_within": recovery,
+            }
         if not self.has_users:
-            return {"recover_within": _time(self.duration + AFTER_ROLLBACK)}
+            return {"recover_within": _format_duration(self.duration + AFTER_ROLLBACK)}
         match self.values["allowed"]:
             case "none":
                 return {"impact": "unaffected"}
             case "slower":
-                return {"impact": "slower", "users_p99": f"<= {_time(self.values['slower'])}"}
+                return {"impact": "slower", "users_p99": f"<= {_format_duration(self.values['slower'])}"}
             case "rto":
                 return {}
             case "outage":
-                return {"users_recover_within": _time(self.values["outage"])}
-        return {"users_recover_after_rollback": _time(AFTER_ROLLBACK)}
+                return {"users_recover_within": _format_duration(self.values["outage"])}
+        return {"users_recover_after_rollback": _format_duration(AFTER_ROLLBACK)}
 
-    def _beside(self) -> list[Target]:
-        """The `producers`, and the application's other healthy services.
+    def _also_watched(self) -> list[Target]:
+        """Returns the services to watch besides the affected ones: producers and healthy dependencies.
 
         One without a driver may be a third party's, and gets no checks.
         """
@@ -217,15 +223,15 @@ class Recipe:
 
     @property
     def _timeout(self) -> float:
-        """Long enough that a slow answer is not taken for an error."""
+        """Returns a request timeout so long that a slow answer is not taken for an error."""
         delayed = ROUND_TRIPS * self.values["delay"] if self.action == SLOW else 0
         allowed = 2 * self.values["slower"] if self.values["allowed"] == "slower" else 0
         return float(min(max(TIMEOUT, delayed, allowed), MAX_TIMEOUT))
 
-    def _check(self, row: Target) -> Json:
+    def _health_check(self, row: Target) -> Json:
         check: Json = {"probe": {usual_for(row.to_engine().checked_as): {}}, **templates.STEADY_STATE}
         if self.action == SLOW or self.values["allowed"] == "slower":
-            check["timeout"] = _time(self._timeout)
+            check["timeout"] = _format_duration(self._timeout)
         # At the full rate, delayed checks would occupy the service's workers.
         if self.action == SLOW or row not in (self.service, self.application.entry(self.service)):
             check["every"] = templates.LOW_RATE
@@ -235,10 +241,10 @@ class Recipe:
         return {
             "name": shorten(f"GET {path.partition('?')[0].replace(':', '-')}", 50),
             "service": self.application.entry(self.service).name,
-            "timeout": _time(self._timeout),
+            "timeout": _format_duration(self._timeout),
             "steps": [{"get": path}],
         }
 
 
-def _time(seconds: float) -> str:
+def _format_duration(seconds: float) -> str:
     return units.show(seconds, "duration")

@@ -18,8 +18,8 @@ MAX_NAMES = 6
 NO_API = "ALERTMANAGER_URL is not set, so the run is inconclusive unless your monitoring calls chaosboard's webhook."
 
 
-def describe(recipe: Recipe) -> Iterator[str]:
-    """Yields what happens, and to which nodes."""
+def describe_recipe(recipe: Recipe) -> Iterator[str]:
+    """Yields sentences that say what the experiment does, and to which nodes."""
     if isinstance(recipe, FailoverRecipe | LossRecipe):
         yield from recipe.sentences()
     else:
@@ -32,7 +32,7 @@ def describe(recipe: Recipe) -> Iterator[str]:
 
 
 def _describe_fault(recipe: Recipe) -> Iterator[str]:
-    subject, lasts = _subject(recipe), limit(recipe.values["duration"], "duration")
+    subject, lasts = _describe_hit_nodes(recipe), limit(recipe.values["duration"], "duration")
     lasts = f"at least {lasts}" if recipe.tests_rto else lasts
     if recipe.has_workload:
         yield format_html("Writes test data to <b>{}</b>, reads it back and removes it.", recipe.service.name)
@@ -70,7 +70,7 @@ def _describe_fault(recipe: Recipe) -> Iterator[str]:
     is_exact = not recipe.action.disk_fault or recipe.values["nodes"] != "leader"  # a restart may move it
     if (
         is_exact
-        and (hit := _hit(recipe))
+        and (hit := _hit_node_names(recipe))
         and (spared := [n.name for n in recipe.service.nodes.all() if n.name not in hit])
     ):
         yield f"{join(spared, most=MAX_NAMES)} {'gets' if len(spared) == 1 else 'get'} no fault."
@@ -81,8 +81,8 @@ def _describe_fault(recipe: Recipe) -> Iterator[str]:
         yield "The report says whether the writes of the journeys were late, lost or repeated."
 
 
-def data_outside_stores(recipe: Recipe) -> str:
-    """What happens to data where no node of a store ends."""
+def describe_data_risk(recipe: Recipe) -> str:
+    """Returns a sentence on what can happen to data, for a fault that ends no node of a store."""
     if recipe.action == FAILOVER:
         return "A failover can lose the latest writes, and the leader is not moved back."
     if recipe.action in (RESTART, STALL):
@@ -96,8 +96,8 @@ def data_outside_stores(recipe: Recipe) -> str:
     return "No process is stopped, and no stored data is at risk."
 
 
-def warning(recipe: Recipe, why_outage_lasts: str) -> str:
-    """What the limit means for a fault of this length."""
+def limit_warning(recipe: Recipe, why_outage_lasts: str) -> str:
+    """Returns a warning about what the chosen limit means for a fault of this length, or ""."""
     values = recipe.values
     if isinstance(recipe, FailoverRecipe):
         return recipe.warning()
@@ -117,16 +117,20 @@ def warning(recipe: Recipe, why_outage_lasts: str) -> str:
     return f"{why_outage_lasts} If users notice the outage, the run exceeds the allowed impact and fails."
 
 
-def _hit(recipe: Recipe) -> list[str]:
-    """Empty where the run picks a node at random."""
+def _hit_node_names(recipe: Recipe) -> list[str]:
+    """Returns the names of the nodes that get the fault, or none if the run picks one at random."""
     names, chosen = [node.name for node in recipe.service.nodes.all()], recipe.values["nodes"]
     if chosen == "all" or len(names) == 1:
         return names
     return [name for name in names if name == (recipe.service.leader if chosen == "leader" else chosen)]
 
 
-def _subject(recipe: Recipe) -> SafeString:
-    service, hit, names = recipe.service.name, _hit(recipe), [n.name for n in recipe.service.nodes.all()]
+def _describe_hit_nodes(recipe: Recipe) -> SafeString:
+    service, hit, names = (
+        recipe.service.name,
+        _hit_node_names(recipe),
+        [n.name for n in recipe.service.nodes.all()],
+    )
     if recipe.duty:
         return format_html("the node of <b>{}</b> that is {} at that moment", service, recipe.duty)
     if not hit:

@@ -21,7 +21,7 @@ REMEMBERED = 30  # seconds in which the same requests are not tried again
 
 @dataclass(frozen=True)
 class Users:
-    """With a `path`, its GET request is sent to `entry`, beside the stored `journeys`."""
+    """The requests that stand for users: the stored `journeys`, and a GET of `path` at `entry` if given."""
 
     entry: Target
     journeys: list[str]
@@ -41,15 +41,15 @@ class Users:
         return self.reach == Reach.UNKNOWN
 
 
-def find(application: Application, service: Target, called: Target | None, path: str) -> Users:
-    """Sends a few requests, to see which of them reach the fault."""
+def find_user_requests(application: Application, service: Target, called: Target | None, path: str) -> Users:
+    """Sends a few requests, and returns those that will stand for users, with whether they reach the fault."""
     entry, behind = application.entry(service), called or service
     rows = dict.fromkeys([service, *application.dependents(service), *application.producers(service)])
     involved = with_journeys(row.to_engine() for row in rows)
-    stored = [journey for each in involved for journey in journeys.of_service(each)]
+    stored = [journey for each in involved for journey in journeys.stored_journeys_of(each)]
     callers = [service] if called else [row for row in application.callers(service) if row.kind != WORKER]
 
-    def search() -> Found:
+    def probe_reach() -> Found:
         if WORKER in (entry.kind, service.kind, behind.kind) or not calls.watchable_service(entry).nodes:
             return Found(path, Reach.UNKNOWN)
         watched = [calls.watchable_service(row) for row in callers if entry != behind]
@@ -59,7 +59,7 @@ def find(application: Application, service: Target, called: Target | None, path:
 
     versions = [(row.pk, row.updated_at) for row in (entry, behind, *callers)]
     key = salted_hmac("reach", repr((versions, path)), algorithm="sha256").hexdigest()
-    if (found := cache.get(key)) is None and (found := search()).reach != Reach.FAILS:
+    if (found := cache.get(key)) is None and (found := probe_reach()).reach != Reach.FAILS:
         cache.set(key, found, REMEMBERED)
     of_users = [journey.name for journey in stored if not asks_only_for_health(journey.line)]
     return Users(entry, of_users, *found)

@@ -22,7 +22,7 @@ from apps.experiments.views import open_editor
 from apps.rights import By
 from apps.targets import backends, calls
 from apps.targets.models import Target
-from apps.targets.services import remembered
+from apps.targets.services import cache_lookups
 from engine.errors import BadInput, EngineError, Refused
 from engine.experiment import Experiment as Definition
 from engine.experiment import preflight
@@ -50,39 +50,45 @@ class _NeedsJourney(Refused):
 
 
 @require_http_methods(["GET", "HEAD", "POST"])
-@remembered()
+@cache_lookups()
 def page(request: HttpRequest) -> HttpResponse:
-    """A GET sends nothing to any service: the page asks for its summary once it is shown."""
+    """Shows *Add test*, or saves or starts the test. A GET sends nothing to any service.
+
+    The page asks for its summary once it is shown.
+    """
     given = request.POST.dict() or request.GET.dict() | {"command": ""}  # no link may propose a command
     form = StartForm(given, look=request.method == "POST", entry=as_tests.asked_application(request))
     if request.method != "POST":
         return render(request, "experiments/start/page.html", _context(form))
-    recipe = _recipe(form)
+    recipe = _recipe_from_form(form)
     if "editor" in request.POST and not recipe:
         chosen = {"target": form.service, "application": form.entry}
         return redirect(reverse("experiments:add", query={key: row.pk for key, row in chosen.items() if row}))
     try:
         if recipe:
             return _submit(request, form, recipe)
-        problem = _summary(form, request.user)
+        problem = _summary_context(form, request.user)
     except EngineError as error:
-        problem = _refusal(form, error)
+        problem = _refusal_context(form, error)
     return render(request, "experiments/start/page.html", _context(form) | problem, status=400)
 
 
 @require_POST
-@remembered()
+@cache_lookups()
 def summary(request: HttpRequest) -> HttpResponse:
     form = StartForm(request.POST.dict(), look=True, entry=as_tests.asked_application(request))
-    return render(request, "experiments/start/choices.html", _context(form) | _summary(form, request.user))
+    return render(
+        request, "experiments/start/choices.html", _context(form) | _summary_context(form, request.user)
+    )
 
 
-def _recipe(form: StartForm) -> Recipe | None:
+def _recipe_from_form(form: StartForm) -> Recipe | None:
     special: dict[Action, type[Recipe]] = {FAILOVER: FailoverRecipe, LOSE: LossRecipe}
-    return special.get(form.action, Recipe).of(form)
+    return special.get(form.action, Recipe).from_form(form)
 
 
 def _submit(request: HttpRequest, form: StartForm, recipe: Recipe) -> HttpResponse:
+    """Opens the experiment in the editor, or saves it and then lists, schedules or starts it."""
     document = recipe.document(recipe.values["path"] or recipe.values["found"])
     if "editor" in request.POST:
         named = document | {
@@ -90,25 +96,27 @@ def _submit(request: HttpRequest, form: StartForm, recipe: Recipe) -> HttpRespon
             "target": recipe.service.label,
         }
         return open_editor(request, Definition.from_dict(named).to_document())
-    definition = _rehearsed(recipe, document, request.user)
+    definition = _check_startable(recipe, document, request.user)
     if "save" in request.POST:
-        experiment = _saved(definition, recipe.service, request.user, form.list_entry)
+        experiment = _find_or_save_experiment(definition, recipe.service, request.user, form.list_entry)
         return (
             as_tests.redirect_to_list(experiment, form.list_entry)
             if form.list_entry
             else redirect(experiment)
         )
     verb = "Schedule" if "schedule" in request.POST else "Start"
-    if question := risk.confirmation(request, definition, recipe.service, _address(form), verb):
+    if question := risk.confirm_experiment(request, definition, recipe.service, _page_url(form), verb):
         return question
-    experiment = _saved(definition, recipe.service, request.user, form.list_entry)
+    experiment = _find_or_save_experiment(definition, recipe.service, request.user, form.list_entry)
     if "schedule" in request.POST:
         return redirect(reverse("schedules:add", query={"experiment": experiment.pk}))
     return redirect("runs:start", experiment.pk, preserve_request=True)
 
 
-def _saved(definition: Definition, service: Target, by: By, application: Target | None) -> Experiment:
-    """The same choices lead to the same experiment, so that its runs can be compared."""
+def _find_or_save_experiment(
+    definition: Definition, service: Target, by: By, application: Target | None
+) -> Experiment:
+    """Returns the experiment that the same choices made earlier, so that runs can be compared, or saves one."""
     document = definition.to_document()
     namesakes: Iterable[Experiment] = Experiment.objects.filter(
         target=service, archived=False, name__startswith=definition.name
@@ -125,8 +133,8 @@ def _saved(definition: Definition, service: Target, by: By, application: Target 
     )
 
 
-def _rehearsed(recipe: Recipe, document: Json, by: By) -> Definition:
-    """Raises the EngineError with which the run would refuse to start."""
+def _check_startable(recipe: Recipe, document: Json, by: By) -> Definition:
+    """Returns the checked experiment. Raises the EngineError with which its run would refuse to start."""
     service = recipe.service
     if recipe.action == DATA and not (recipe.has_workload or recipe.producers):
         raise _NeedsJourney(
@@ -142,26 +150,30 @@ def _rehearsed(recipe: Recipe, document: Json, by: By) -> Definition:
         near += [recipe.called.to_engine()] if recipe.called else []
         if obstacle := preflight.find(fault, parameters, target, near):
             raise Refused(obstacle.message, obstacle.remedy, fix=obstacle.fix)
-    return outgoing.bound(*services.check(document, by=by, environment=recipe.service.environment.name))
+    return outgoing.bind_services(
+        *services.check(document, by=by, environment=recipe.service.environment.name)
+    )
 
 
-def _summary(form: StartForm, by: By) -> dict[str, object]:
-    if (recipe := _recipe(form)) is None:
+def _summary_context(form: StartForm, by: By) -> dict[str, object]:
+    if (recipe := _recipe_from_form(form)) is None:
         invalid = [field for field in form if field.errors] if form.service and form.action.allowed else []
         return {"checked": True, "errors": [f"{field.label}: {field.errors[0]}" for field in invalid]}
     try:
-        definition = _rehearsed(recipe, recipe.document(recipe.values["path"]), by)
-        found = users.find(form.application, recipe.service, recipe.called, recipe.values["path"])
+        definition = _check_startable(recipe, recipe.document(recipe.values["path"]), by)
+        found = users.find_user_requests(
+            form.application, recipe.service, recipe.called, recipe.values["path"]
+        )
     except EngineError as error:
-        return _refusal(form, error)
+        return _refusal_context(form, error)
     takes = definition.baseline + recipe.duration + definition.recovery.stable + OVERHEAD
     takes += MOVES * len(recipe.service.nodes.all()) if recipe.action.disk_fault else 0
     return {
         "checked": True,
         "recipe": recipe,
-        "sentences": list(sentences.describe(recipe)),
-        "data": sentences.data_outside_stores(recipe),
-        "warning": sentences.warning(recipe, form.why_outage_lasts),
+        "sentences": list(sentences.describe_recipe(recipe)),
+        "data": sentences.describe_data_risk(recipe),
+        "warning": sentences.limit_warning(recipe, form.why_outage_lasts),
         "risks": risk.risks(definition, recipe.service),
         "users": found,
         "kills_leader": recipe.action == KILL
@@ -173,37 +185,37 @@ def _summary(form: StartForm, by: By) -> dict[str, object]:
     }
 
 
-def _refusal(form: StartForm, error: EngineError) -> dict[str, object]:
-    """The first problem, and its remedy as a command or a button."""
+def _refusal_context(form: StartForm, error: EngineError) -> dict[str, object]:
+    """Returns the context that shows the first problem, with its remedy as a command or a button."""
     keys = {name: key for key, name in form.application.names.items()}
     fix, button = error.fix, None
     if fix and fix.kind == "calls":
         chosen = {"action": form.action.key, "target": f"{keys[fix.service]}-{keys[fix.to]}"}
-        button = "Select these calls", _address_with(form, chosen)
+        button = "Select these calls", _page_url_with(form, chosen)
     elif form.service and isinstance(error, _NeedsJourney):
-        button = "Add journey", _new_journey(form.application, form.service)
+        button = "Add journey", _new_journey_url(form.application, form.service)
     elif form.service and not form.action.disk_fault and not (fix and fix.command):
         button = f"Edit {form.service.name}", reverse("targets:edit", args=[form.service.pk])
     message = error.problems[0].message if isinstance(error, BadInput) else str(error)
     return {"checked": True, "refusal": message, "fix": fix, "button": button}
 
 
-def _new_journey(application: Application, service: Target) -> str:
+def _new_journey_url(application: Application, service: Target) -> str:
     front = application.front(service) if service.kind == WORKER else application.entry(service)
     return reverse("journeys:add", query={"service": front.pk} if front else None)
 
 
-def _address(form: StartForm) -> str:
+def _page_url(form: StartForm) -> str:
     chosen = {
         name: form.data[name]
         for name in IN_ADDRESS
         if form.data.get(name) not in (None, "", form.defaults.get(name))
         and (name != "allowed" or form.is_impact_chosen)
     }
-    return _address_with(form, chosen)
+    return _page_url_with(form, chosen)
 
 
-def _address_with(form: StartForm, chosen: dict[str, str]) -> str:
+def _page_url_with(form: StartForm, chosen: dict[str, str]) -> str:
     application = {"application": str(form.entry.pk)} if form.entry else {}
     return f"{reverse('experiments:start')}?{urlencode(application | chosen)}"
 
@@ -217,10 +229,10 @@ def _context(form: StartForm) -> dict[str, object]:
     return {
         "form": form,
         "actions": ACTIONS.values(),
-        "groups": groups.of(form),
+        "groups": groups.build_groups(form),
         "has_target": any(map(form.accepts, rows)),
         "entry": form.service and application.entry(form.service),
-        "new_journey": _new_journey(application, service) if service and lacks_journey else "",
+        "new_journey": _new_journey_url(application, service) if service and lacks_journey else "",
         "after_rollback": limit(AFTER_ROLLBACK, "duration"),
-        "address": _address(form),
+        "address": _page_url(form),
     }

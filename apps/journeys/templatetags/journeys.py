@@ -4,7 +4,7 @@ from django import template
 from apps.journeys import services
 from apps.journeys.models import Journey
 from apps.targets.models import Target
-from engine.exchange.journeys.calls import parsed
+from engine.exchange.journeys.calls import parse_json
 from engine.formats.text import limit
 from engine.journeys import Journey as Definition
 from engine.probes import REGISTRY as PROBES
@@ -19,7 +19,7 @@ def journeys_of(target: Target) -> list[tuple[Journey, Definition]]:
 
 @register.filter
 def health_check(target: Target) -> str:
-    """What is checked of a web service that has no journey: `GET /health`."""
+    """Returns what is checked of a web service that has no journey, such as `GET /health`."""
     connection = target.to_engine().connection
     return "the port" if connection.port_only else PROBES.get(target.kind)().line(connection)
 
@@ -31,6 +31,6 @@ def interval(seconds: float) -> str:
 
 @register.filter
 def indented(body: str) -> str:
-    """JSON on several lines, and any other text as it is."""
-    data = parsed(body)
+    """Returns JSON indented on several lines, and any other text as it is."""
+    data = parse_json(body)
     return orjson.dumps(data, option=orjson.OPT_INDENT_2).decode() if isinstance(data, dict | list) else body

@@ -31,15 +31,16 @@ class Attribution:
         ] = {}  # first and last such check of a part
 
     def refresh(self, now: datetime) -> None:
+        """Reads the active faults, and updates which services each run can affect."""
         if self._faults is None:
-            self._resume(now)
+            self._load_open_incidents(now)
         if (faults := current_faults()) != self._faults:
             past = self._past | {key: (reach, now) for key, reach in self._current.items()}
             self._current, self._faults = reach_of(faults, self._pids_of), faults
             self._past = {key: ended for key, ended in past.items() if key not in self._current}
 
-    def recovering(self, now: datetime) -> set[int]:
-        """The services whose run has just ended. They need checks now, whatever their interval."""
+    def recovering_services(self, now: datetime) -> set[int]:
+        """Returns the services whose run has just ended. They need checks now, whatever their interval."""
         return {key for key, (_, end) in self._past.items() if end <= now < end + GRACE + LATE}
 
     @property
@@ -47,8 +48,13 @@ class Attribution:
         """The services that a run can affect now."""
         return set(self._current)
 
-    def attributed(self, check: ServiceCheck, service: Target, last_pass: datetime | None) -> ServiceCheck:
-        """`last_pass` is when a journey last failed, which may be long before the check."""
+    def attribute_check(
+        self, check: ServiceCheck, service: Target, last_pass: datetime | None
+    ) -> ServiceCheck:
+        """Returns the check with the run that explains its failures, or with the parts that a run excuses.
+
+        `last_pass` is when a journey last failed, which may be long before the check.
+        """
         key = check.target
         failed = {part: state for part, state in check.states.items() if state not in (State.UP, State.SLOW)}
         real = self._real.pop(key, set()) & failed.keys()
@@ -69,7 +75,7 @@ class Attribution:
         foreign = {
             part
             for part, state in failed.items()
-            if part in settled or self._is_foreign(check, service, part, state, reach, end)
+            if part in settled or self._is_unexplained_by_run(check, service, part, state, reach, end)
         }
         self._foreign[key] = {
             part: (earlier[part][0] if part in earlier else check.at, check.at) for part in foreign
@@ -79,7 +85,7 @@ class Attribution:
             return replace(check, excused=excused, is_unrelated=bool(foreign - real))
         return replace(check, run=reach.run)
 
-    def _is_foreign(
+    def _is_unexplained_by_run(
         self,
         check: ServiceCheck,
         service: Target,
@@ -88,7 +94,7 @@ class Attribution:
         reach: Reach,
         end: datetime | None,
     ) -> bool:
-        """Whether the run can't explain this failure. It explains errors, timeouts and crashes of any node in reach."""
+        """Returns whether the run can't explain a node's failure. It explains errors, timeouts and crashes."""
         if all(node.name != part for node in service.nodes):
             return False
         if reach.only_clients:
@@ -107,8 +113,8 @@ class Attribution:
             return False
         return code in STOPS or (code == 0 and (service.kind in SERVERS or not may_stop))
 
-    def _resume(self, now: datetime) -> None:
-        """After a restart of the monitor, open incidents keep their causes."""
+    def _load_open_incidents(self, now: datetime) -> None:
+        """Restores the causes of the open incidents after a restart of the monitor."""
         ongoing = Incident.objects.filter(ended_at=None)
         for key, is_of_run, run, nodes, problems in ongoing.values_list(
             "target", "hurt", "run", "nodes", "problems"

@@ -57,12 +57,12 @@ def current_faults() -> list[Injected]:
 
 
 def reach_of(faults: list[Injected], pids: Pids = lambda service, node: ()) -> dict[int, Reach]:
-    """By the key of each service. A run with a fault on the service takes precedence over others."""
+    """Returns how the faults can affect each service, by its key. A run with a fault on it takes precedence."""
     if not faults:
         return {}
     with everything():
         places, needed_by = _Places(pids), services.needed_by()
-        steps = _steps({fault.version for fault in faults})
+        steps = _faults_by_step({fault.version for fault in faults})
         journeys = list(Journey.objects.exclude(every=None).values_list("target", "services"))
     reached: dict[int, Reach] = {}
     indirect: dict[int, int] = {}  # the run, by service
@@ -70,7 +70,7 @@ def reach_of(faults: list[Injected], pids: Pids = lambda service, node: ()) -> d
     for run, version, step, service, node in faults:
         fault = steps.get((version, step.partition(".")[0]))
         is_whole = fault is None or fault.breaks in WHOLE_SERVICE
-        names = places.of_nodes(service, None if is_whole else node)
+        names = places.identifiers_of(service, None if is_whole else node)
         for key, name in {(service, node), *places.nodes_at(names)}:
             reach = reached.setdefault(key, Reach(run))
             reach.nodes.add(name)
@@ -80,7 +80,7 @@ def reach_of(faults: list[Injected], pids: Pids = lambda service, node: ()) -> d
             neighbors = places.services_beside(service, node)
             indirect |= {key: run for key in neighbors if service in needed_by.get(key, ())}
         if fault and (to := fault.destination):
-            called = places.of_nodes(places.key_of(to.name, service))
+            called = places.identifiers_of(places.key_of(to.name, service))
             called |= {places.address(service, address) for address in to.addresses}
             indirect |= dict.fromkeys([*dict(places.nodes_at(called)), *places.entries_at(called)], run)
         clients |= dict.fromkeys(places.entries_at(names), run)
@@ -97,7 +97,7 @@ def reach_of(faults: list[Injected], pids: Pids = lambda service, node: ()) -> d
     return {key: Reach(run, only_clients=True) for key, run in clients.items()} | reached
 
 
-def _steps(versions: set[int]) -> dict[tuple[int, str], Fault]:
+def _faults_by_step(versions: set[int]) -> dict[tuple[int, str], Fault]:
     steps: dict[tuple[int, str], Fault] = {}
     for version in ExperimentVersion.objects.filter(pk__in=versions):
         with suppress(EngineError):  # a plug-in may be missing on this host
@@ -140,6 +140,7 @@ class _Places:
         return {key for (key, _), other in self._remote_hosts.items() if other == host}
 
     def address(self, service: int, address: str) -> object:
+        """Returns a comparable form of the address. For localhost, the service's site replaces the host."""
         host, _, port = address.lower().rpartition(":")
         return (self._sites.get(service) if host in ("localhost", "127.0.0.1", "[::1]") else host), port
 
@@ -148,7 +149,8 @@ class _Places:
         """Returns the key of the service that has this name in the environment of another one, or 0."""
         return keys_in(self._environments.get(beside, ""), [name]).get(name, 0)
 
-    def of_nodes(self, service: int, node: str | None = None) -> set[object]:
+    def identifiers_of(self, service: int, node: str | None = None) -> set[object]:
+        """Returns the names, addresses and processes of one node, or of all nodes of the service."""
         chosen = (
             names for (key, name), names in self._names.items() if key == service and node in (None, name)
         )

@@ -27,9 +27,9 @@ class RunMark(NamedTuple):
     end: float
 
 
-def runs(target: Target, series: Series) -> list[RunMark]:
-    """Those on the service, and those of other services that have injected a fault into it or made it fail."""
-    start, end = _range(series)
+def run_marks(target: Target, series: Series) -> list[RunMark]:
+    """Returns the runs in the charts' time that were on the service, had a fault on it or made it fail."""
+    start, end = _time_range(series)
     concerned = Q(target=target) | Q(pk__in=Injection.objects.filter(service=target).values("run"))
     concerned |= Q(pk__in=target.incidents.values("run"))
     rows = Run.objects.filter(concerned, started_at__lt=end).exclude(finished_at__lt=start).order_by("-pk")
@@ -41,8 +41,8 @@ def runs(target: Target, series: Series) -> list[RunMark]:
 
 
 def role_changes(target: Target, series: Series) -> list[RoleChange]:
-    """The oldest first, beginning with the last one before the charts."""
-    start, end = _range(series)
+    """Returns the role changes in the charts' time, oldest first, beginning with the last one before it."""
+    start, end = _time_range(series)
     latest_first = RoleChange.objects.filter(target=target, at__lte=end).order_by("-at", "-pk")
     changes = list(latest_first.filter(at__gte=start)[:MAX_CHANGES])
     if len(changes) < MAX_CHANGES:
@@ -51,18 +51,18 @@ def role_changes(target: Target, series: Series) -> list[RoleChange]:
 
 
 def failovers(changes: list[RoleChange], series: Series) -> list[RoleChange]:
-    """The latest first."""
+    """Returns the failovers in the charts' time, the latest first."""
     return [one for one in reversed(changes) if one.is_failover and one.at.timestamp() >= series["start"]]
 
 
-def roles(changes: list[RoleChange], series: Series) -> dict[str, list[Period]]:
-    """By node, in epoch seconds. A node has no role while its service was not checked."""
+def role_periods(changes: list[RoleChange], series: Series) -> dict[str, list[Period]]:
+    """Returns each node's roles over time, in epoch seconds. There is no role while no check was made."""
     periods: dict[str, list[Period]] = defaultdict(list)
     if not any(change.leader or "leader" in change.roles.values() for change in changes):
         return periods  # all nodes take writes, as in Galera, or they only watch a leader, as Sentinels do
     times = [*(change.at.timestamp() for change in changes), series["end"]]
     for change, (since, until) in zip(changes, pairwise(times), strict=True):
-        for start, end in _checked(series, max(since, series["start"]), until):
+        for start, end in _checked_spans(series, max(since, series["start"]), until):
             for node, role in change.roles.items():
                 own = periods[node]
                 continues = bool(own) and (own[-1].state, own[-1].end) == (role or "up", start)
@@ -70,11 +70,11 @@ def roles(changes: list[RoleChange], series: Series) -> dict[str, list[Period]]:
     return periods
 
 
-def _checked(series: Series, since: float, until: float) -> Iterator[tuple[float, float]]:
+def _checked_spans(series: Series, since: float, until: float) -> Iterator[tuple[float, float]]:
     for first, last in series["checked"]:
         if (start := max(since, first)) < (end := min(until, last)):
             yield start, end
 
 
-def _range(series: Series) -> tuple[datetime, datetime]:
+def _time_range(series: Series) -> tuple[datetime, datetime]:
     return datetime.fromtimestamp(series["start"], UTC), datetime.fromtimestamp(series["end"], UTC)

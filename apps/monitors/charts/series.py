@@ -10,7 +10,7 @@ from django.utils import timezone
 
 from apps.monitors import latency
 from apps.monitors import nodes as _nodes
-from apps.monitors._spans import RETENTION, between, floor
+from apps.monitors._spans import RETENTION, buckets_between, floor
 from apps.monitors.models import Bucket, Incident, IncidentSeries, NodeBucket
 from apps.targets.models import Target
 
@@ -62,27 +62,31 @@ class Series(TypedDict):
     more_nodes: int  # that have no lines
 
 
-def of_period(target: Target, period: str) -> Series:
-    """Begins with the first data in the period."""
+def series_for_period(target: Target, period: str) -> Series:
+    """Returns the service's lines for the period, beginning with its first data."""
     now = timezone.now()
     start = now - PERIODS[period].length
     hour = timedelta(hours=1)
-    first = _first(target, HOUR, start, start) or _first(target, HOUR, start, now) or start
+    first = (
+        _first_bucket_start(target, HOUR, start, start)
+        or _first_bucket_start(target, HOUR, start, now)
+        or start
+    )
     if _span_for(start := max(start, first)) == MINUTE:
-        start = max(start, _first(target, MINUTE, start, min(start + hour, now)) or start)
-    return of_range(target, start, now)
+        start = max(start, _first_bucket_start(target, MINUTE, start, min(start + hour, now)) or start)
+    return series_for_range(target, start, now)
 
 
-def of_incident(incident: Incident) -> Series:
+def series_for_incident(incident: Incident) -> Series:
     kept = IncidentSeries.objects.filter(incident=incident).values_list("series", flat=True).first()
     if kept:
         series: Series = kept
         return series
     last = min(incident.ended_at or timezone.now(), incident.began_at + DURING)
     start, end = incident.began_at - BEFORE, min(last + AFTER, timezone.now())
-    if first := _first(incident.target, MINUTE, start, end):
+    if first := _first_bucket_start(incident.target, MINUTE, start, end):
         start = min(max(start, first), incident.began_at)
-    return of_range(incident.target, start, end, MINUTE if first else None)
+    return series_for_range(incident.target, start, end, MINUTE if first else None)
 
 
 def keep_for_incidents(deleted_before: datetime) -> None:
@@ -94,16 +98,16 @@ def keep_for_incidents(deleted_before: datetime) -> None:
         )
         for incident in due.select_related("target").defer("logs"):
             IncidentSeries.objects.get_or_create(
-                incident=incident, defaults={"series": of_incident(incident)}
+                incident=incident, defaults={"series": series_for_incident(incident)}
             )
 
 
-def of_range(target: Target, start: datetime, end: datetime, span: int | None = None) -> Series:
+def series_for_range(target: Target, start: datetime, end: datetime, span: int | None = None) -> Series:
     span = span or _span_for(start)
     shortest = max((end - start).total_seconds() / MAX_POINTS, HOUR if span == HOUR else 0)
     width = next((width for width in WIDTHS if width >= shortest), WIDTHS[-1])
-    buckets = _overlapping(target, span, start, end)
-    histograms, checked = _checks(buckets, max(width, span), span + target.look_every)
+    buckets = _overlapping_buckets(target, span, start, end)
+    histograms, checked = _read_checks(buckets, max(width, span), span + target.look_every)
     if checked and not target.paused and timezone.now().timestamp() - checked[-1][1] < UNWRITTEN:
         checked[-1] = checked[-1][0], max(checked[-1][1], end.timestamp())
     whole: Counter[int] = Counter()
@@ -113,9 +117,9 @@ def of_range(target: Target, start: datetime, end: datetime, span: int | None = 
     def quantiles(share: float) -> Line:
         values = {at: latency.quantile(histogram, share) for at, histogram in histograms.items()}
         rounded = {at: value and round(value, 6) for at, value in values.items()}
-        return _line(rounded, max(width, span), target.look_every)
+        return _line_with_gaps(rounded, max(width, span), target.look_every)
 
-    slots = _slots(buckets, width)
+    slots = _read_node_slots(buckets, width)
     present = [node.name for node in target.nodes.all()]
     replaced = sorted(slots.keys() - set(present), key=lambda name: -max(slots[name]))
     names = [*present, *replaced]
@@ -128,7 +132,10 @@ def of_range(target: Target, start: datetime, end: datetime, span: int | None = 
         "medians": quantiles(0.5),
         "p99s": quantiles(0.99),
         "checked": checked,
-        "nodes": {name: _lines(slots.get(name, {}), width, target.look_every) for name in names[:MAX_NODES]},
+        "nodes": {
+            name: _build_node_lines(slots.get(name, {}), width, target.look_every)
+            for name in names[:MAX_NODES]
+        },
         "more_nodes": len(names[MAX_NODES:]),
     }
 
@@ -137,22 +144,22 @@ def _span_for(start: datetime) -> int:
     return MINUTE if start > timezone.now() - RETENTION[MINUTE] else HOUR
 
 
-def _overlapping(target: Target, span: int, start: datetime, end: datetime) -> Q:
-    return between(span, floor(start, span) - timedelta(seconds=span), end) & Q(target=target)
+def _overlapping_buckets(target: Target, span: int, start: datetime, end: datetime) -> Q:
+    return buckets_between(span, floor(start, span) - timedelta(seconds=span), end) & Q(target=target)
 
 
-def _first(target: Target, span: int, start: datetime, end: datetime) -> datetime | None:
-    buckets = _overlapping(target, span, start, end)
+def _first_bucket_start(target: Target, span: int, start: datetime, end: datetime) -> datetime | None:
+    buckets = _overlapping_buckets(target, span, start, end)
     starts = (
         model.objects.filter(buckets).aggregate(at=Min("start"))["at"] for model in (Bucket, NodeBucket)
     )
     return min(filter(None, starts), default=None)
 
 
-def _checks(
+def _read_checks(
     buckets: Q, width: int, reach: float
 ) -> tuple[dict[int, Counter[int]], list[tuple[float, float]]]:
-    """The response times of each point, and the times with checks. A bucket stands for `reach` seconds."""
+    """Returns a latency histogram for each point, and the spans with checks. A bucket covers `reach` seconds."""
     histograms: dict[int, Counter[int]] = defaultdict(Counter)
     checked: list[tuple[float, float]] = []
     for start, latencies in Bucket.objects.filter(buckets).values_list("start", "latencies"):
@@ -163,16 +170,16 @@ def _checks(
     return histograms, checked
 
 
-def _slots(buckets: Q, width: int) -> dict[str, dict[int, _nodes.Slot]]:
+def _read_node_slots(buckets: Q, width: int) -> dict[str, dict[int, _nodes.Slot]]:
     slots: dict[str, dict[int, _nodes.Slot]] = defaultdict(dict)
     for _, node, at, slot in _nodes.read(buckets, width):
         slots[node][int(at)] = slot
     return slots
 
 
-def _lines(slots: Mapping[int, _nodes.Slot], width: int, look_every: float) -> NodeLines:
+def _build_node_lines(slots: Mapping[int, _nodes.Slot], width: int, look_every: float) -> NodeLines:
     def line(figure: str, interval: float = _nodes.interval_of(look_every)) -> Line:
-        return _line({at: getattr(slot, figure) for at, slot in slots.items()}, width, interval)
+        return _line_with_gaps({at: getattr(slot, figure) for at, slot in slots.items()}, width, interval)
 
     return {
         "cpu": line("cpu"),
@@ -184,8 +191,8 @@ def _lines(slots: Mapping[int, _nodes.Slot], width: int, look_every: float) -> N
     }
 
 
-def _line(values: Mapping[int, float | None], width: int, interval: float) -> Line:
-    """`interval` is the time between two measurements."""
+def _line_with_gaps(values: Mapping[int, float | None], width: int, interval: float) -> Line:
+    """Returns the points, with a None wherever measurements are missing. `interval` is their usual spacing."""
     known: Iterable[tuple[int, float | None]] = (point for point in values.items() if point[1] is not None)
     line: Line = []
     for at, value in known:

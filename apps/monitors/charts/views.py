@@ -21,24 +21,24 @@ from engine.target import WORKER
 MAX_FAILOVERS = 10  # in the list
 
 
-def of_service(request: HttpRequest, target: Target) -> HttpResponse:
+def show_service_charts(request: HttpRequest, target: Target) -> HttpResponse:
     period = asked if (asked := request.GET.get("period", "")) in charts.PERIODS else "day"
-    zoom = _zoom(request)
-    series = charts.of_range(target, *zoom) if zoom else charts.of_period(target, period)
+    zoom = _read_zoom(request)
+    series = charts.series_for_range(target, *zoom) if zoom else charts.series_for_period(target, period)
     return _render(request, target, series, None, {"period": period, "periods": charts.PERIODS})
 
 
 @require_safe
-def of_incident(request: HttpRequest, pk: int) -> HttpResponse:
+def show_incident_charts(request: HttpRequest, pk: int) -> HttpResponse:
     incident = get_object_or_404(Incident.objects.select_related("target").defer("logs"), pk=pk)
-    series = charts.of_incident(incident)
-    if zoom := _zoom(request):  # its lines already have the finest resolution
+    series = charts.series_for_incident(incident)
+    if zoom := _read_zoom(request):  # its lines already have the finest resolution
         series["start"], series["end"] = zoom[0].timestamp(), zoom[1].timestamp()
     return _render(request, incident.target, series, incident, {})
 
 
-def _zoom(request: HttpRequest) -> tuple[datetime, datetime] | None:
-    """`from` and `to` are epoch seconds."""
+def _read_zoom(request: HttpRequest) -> tuple[datetime, datetime] | None:
+    """Returns the range that the query's `from` and `to` give in epoch seconds, or None."""
     now = timezone.now()
     try:
         start, end = (datetime.fromtimestamp(float(request.GET[key]), UTC) for key in ("from", "to"))
@@ -56,25 +56,25 @@ def _render(
     more: dict[str, object],
 ) -> HttpResponse:
     changes = marks.role_changes(target, series)
-    roles, failovers = marks.roles(changes, series), marks.failovers(changes, series)
+    roles, failovers = marks.role_periods(changes, series), marks.failovers(changes, series)
     data = {
         **series,
         "has_response_time": target.kind != WORKER,
-        "runs": [run._asdict() for run in marks.runs(target, series)],
+        "runs": [run._asdict() for run in marks.run_marks(target, series)],
         "incident": incident and incident.began_at.timestamp(),
     }
     context = {
         "target": target,
         "series": series,
         "data": data,
-        "strips": [_strip(node, roles[node], series) for node in series["nodes"] if roles.get(node)],
+        "strips": [_role_strip(node, roles[node], series) for node in series["nodes"] if roles.get(node)],
         "failovers": failovers[:MAX_FAILOVERS],
         "more_failovers": len(failovers[MAX_FAILOVERS:]),
     }
     return render(request, "monitors/_charts.html", context | more)
 
 
-def _strip(node: str, periods: list[Period], series: charts.Series) -> StateStrip:
+def _role_strip(node: str, periods: list[Period], series: charts.Series) -> StateStrip:
     start = series["start"]
     shifted = [replace(one, start=one.start - start, end=one.end - start) for one in periods]
     return state_strip(

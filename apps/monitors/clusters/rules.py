@@ -12,21 +12,21 @@ LEADER, FOLLOWER, NO_LEADER, DOWN = "leader", "follower", "no leader", "down"
 Roles = Mapping[str, str]  # by node
 
 
-def having(role: str, roles: Roles) -> list[str]:
+def nodes_with_role(role: str, roles: Roles) -> list[str]:
     return [node for node, own in roles.items() if own == role]
 
 
 def members(roles: Roles, known: Collection[str]) -> list[str]:
-    """The nodes that have replicated with a single leader. Shards and independent servers have none."""
-    followers, leaders = having(FOLLOWER, roles), having(LEADER, roles)
-    is_complete = not having(DOWN, roles) and not having("", roles)
+    """Returns the nodes that have replicated with a single leader. Shards and lone servers have none."""
+    followers, leaders = nodes_with_role(FOLLOWER, roles), nodes_with_role(LEADER, roles)
+    is_complete = not nodes_with_role(DOWN, roles) and not nodes_with_role("", roles)
     if len(leaders) == 1 and followers and (known or is_complete):
         known = {*known, *leaders, *followers}
     return [node for node in roles if node in known]
 
 
-def leader(nodes: Sequence[NodeCheck], before: Roles, last: str) -> str:
-    """Of two leaders, it is the one with more followers, and else the newer one. Without any, `last` stays."""
+def pick_leader(nodes: Sequence[NodeCheck], before: Roles, last: str) -> str:
+    """Returns the leader: of two, the one with more followers, or else the newer. Without one, `last` stays."""
     leaders = [node["name"] for node in nodes if node["role"] == LEADER]
 
     def rank(name: str) -> tuple[int, bool, bool]:
@@ -36,12 +36,12 @@ def leader(nodes: Sequence[NodeCheck], before: Roles, last: str) -> str:
     return max(leaders, key=rank, default=last)
 
 
-def findings(
+def find_problems(
     nodes: Sequence[NodeCheck], known: Collection[str], max_lag: float, ongoing: Collection[str], now: float
 ) -> Iterator[tuple[Problem, float]]:
-    """Each problem that the check shows, with the seconds for which it must last. `known` are the `members`."""
+    """Yields each replication problem with the seconds that it must last. `known` are the cluster's members."""
     roles = {node["name"]: node["role"] for node in nodes}
-    leaders = having(LEADER, roles)
+    leaders = nodes_with_role(LEADER, roles)
     if known and not leaders and _is_leaderless(nodes, roles):
         text = "No node is the leader."
         yield Problem("No leader", "", "without a leader", text, now, stops_work=True), ELECTION
@@ -59,7 +59,7 @@ def findings(
 
 
 def _is_leaderless(nodes: Sequence[NodeCheck], roles: Roles) -> bool:
-    """A follower of a node that chaosboard can't reach, or does not know, has a leader."""
+    """Returns whether no answering node has a leader. One that follows an unreachable or unknown node has."""
     answering = [node for node in nodes if node["role"] != DOWN]
     return bool(answering) and all(
         node["role"] == NO_LEADER or roles.get(node["source"]) in (NO_LEADER, FOLLOWER) for node in answering

@@ -22,7 +22,7 @@ class _Cluster:
 
 
 class Clusters:
-    """The thread that uses the database calls all methods."""
+    """Tracks the roles in each cluster. The thread that uses the database calls all methods."""
 
     def __init__(self) -> None:
         self._clusters: dict[int, _Cluster] = {}
@@ -33,10 +33,13 @@ class Clusters:
         self._clusters = {key: one for key, one in self._clusters.items() if key in self._max_lags}
 
     def problems(self, key: int, nodes: Sequence[NodeCheck], now: float) -> list[Problem]:
+        """Returns the cluster's replication problems that have lasted long enough to count."""
         if not nodes or "role" not in nodes[0]:
             return []
-        cluster = self._clusters.get(key) or self._clusters.setdefault(key, _load(key))
-        found = list(rules.findings(nodes, cluster.latest.members, self._max_lags[key], cluster.ongoing, now))
+        cluster = self._clusters.get(key) or self._clusters.setdefault(key, _load_cluster(key))
+        found = list(
+            rules.find_problems(nodes, cluster.latest.members, self._max_lags[key], cluster.ongoing, now)
+        )
         cluster.since = {one.part: min(cluster.since.get(one.part, now), one.since) for one, _ in found}
         problems = [
             problem._replace(since=cluster.since[problem.part])
@@ -49,17 +52,19 @@ class Clusters:
         return problems
 
     def change(self, check: ServiceCheck) -> RoleChange | None:
-        """The row to store if the check differs from the one before. Call it after `problems`."""
+        """Returns the row to store if the roles differ from the last check's. Call it after `problems`."""
         if not check.nodes or "role" not in check.nodes[0]:
             return None
         cluster, roles = self._clusters[check.target], {node["name"]: node["role"] for node in check.nodes}
         before, members = cluster.latest, rules.members(roles, cluster.latest.members)
         if members:
-            leader = rules.leader(check.nodes, cluster.answered, before.leader)
+            leader = rules.pick_leader(check.nodes, cluster.answered, before.leader)
             is_failover = bool(before.members) and leader != before.leader
         else:  # among shards, a failover shows only in the node that is promoted
             promoted = [
-                n for n in rules.having(rules.LEADER, roles) if cluster.answered.get(n) == rules.FOLLOWER
+                n
+                for n in rules.nodes_with_role(rules.LEADER, roles)
+                if cluster.answered.get(n) == rules.FOLLOWER
             ]
             leader, is_failover = promoted[0] if promoted else before.leader, bool(promoted)
         cluster.answered = {
@@ -81,14 +86,14 @@ class Clusters:
         return cluster.latest
 
 
-def _load(key: int) -> _Cluster:
-    """After a restart of the monitor, the problems of an open incident go on without a new wait."""
+def _load_cluster(key: int) -> _Cluster:
+    """Reads the cluster's last roles and open problems, so that a restart of the monitor causes no new wait."""
     latest = RoleChange.objects.filter(target=key).order_by("at", "pk").last() or RoleChange(roles={})
     stored = Incident.objects.filter(target=key, ended_at=None).values_list("problems", flat=True).first()
     return _Cluster(latest, dict(latest.roles), set(stored or ()))
 
 
-def forget(target: Target) -> None:
-    """After a pause, monitoring learns anew which nodes replicate."""
+def forget_roles(target: Target) -> None:
+    """Resets the service's roles after a pause, so that monitoring learns anew which nodes replicate."""
     if RoleChange.objects.filter(target=target).exists():
         RoleChange.objects.create(target=target, at=timezone.now(), roles={})

@@ -32,7 +32,7 @@ class Call(NamedTuple):
     rid: str = ""  # tells overlapping jobs apart
 
 
-def read(suffix: str, rid: str) -> Call | None:
+def parse_call(suffix: str, rid: str) -> Call | None:
     """Returns the call that the end of its URL describes, or None for an unknown suffix."""
     rid = rid.lower()[:MAX_RID]
     match suffix or "0":
@@ -47,7 +47,8 @@ def read(suffix: str, rid: str) -> Call | None:
     return None
 
 
-def take(key: str, call: Call) -> HTTPStatus:
+def receive_call(key: str, call: Call) -> HTTPStatus:
+    """Records a job's call of the heartbeat with this key, and returns the HTTP status to answer with."""
     if (heartbeat := Heartbeat.objects.filter(key=key).first()) is None:
         return HTTPStatus.NOT_FOUND
     if call.kind is Kind.LOG:
@@ -57,7 +58,7 @@ def take(key: str, call: Call) -> HTTPStatus:
         return HTTPStatus.TOO_MANY_REQUESTS
     with transaction.atomic():  # the start and the end of a short job may reach two web processes at once
         for locked in Heartbeat._base_manager.select_for_update().filter(pk=heartbeat.pk):
-            _record(locked, call, now)
+            _record_call(locked, call, now)
     return HTTPStatus.OK
 
 
@@ -66,18 +67,18 @@ def _is_in_burst(heartbeat: Heartbeat, now: datetime) -> bool:
 
 
 def _is_urgent(heartbeat: Heartbeat, call: Call) -> bool:
-    """A first failure and the end of the started job count even beyond the rate limit."""
+    """Returns whether the call counts despite the rate limit: a first failure, or the started job's end."""
     return bool(call.failure and not heartbeat.failure) or _ends_started_job(heartbeat, call)
 
 
 def _ends_started_job(heartbeat: Heartbeat, call: Call) -> bool:
-    """The success of a job with another `rid` leaves the latest job running."""
+    """Returns whether the call ends the running job. The success of a job with another `rid` does not."""
     if call.kind is not Kind.END or heartbeat.started_at is None:
         return False
     return bool(call.failure) or call.rid in ("", heartbeat.rid)
 
 
-def _record(heartbeat: Heartbeat, call: Call, now: datetime) -> None:
+def _record_call(heartbeat: Heartbeat, call: Call, now: datetime) -> None:
     if not _is_in_burst(heartbeat, now):
         heartbeat.burst_began_at, heartbeat.burst = now, 0
     heartbeat.burst += 1

@@ -31,7 +31,7 @@ def save(heartbeat: Heartbeat, data: Mapping[str, object]) -> Heartbeat:
         setattr(heartbeat, key, " ".join(str(data.get(key, getattr(heartbeat, key)) or "").split()))
     heartbeat.schedule = NICKNAMES.get(heartbeat.schedule.lower(), heartbeat.schedule)
     heartbeat.timezone = heartbeat.timezone or "UTC"
-    heartbeat.grace = _seconds(data.get("grace") or heartbeat.grace or USUAL_GRACE)
+    heartbeat.grace = _parse_seconds(data.get("grace") or heartbeat.grace or USUAL_GRACE)
     if problems := [*problems, *_problems(heartbeat), *hours.zone_problems(heartbeat.timezone)]:
         raise BadInput(problems)
     changed = list(KEYS)
@@ -64,8 +64,8 @@ def _new_key() -> str:
     return secrets.token_hex(16)
 
 
-def _seconds(value: object) -> float:
-    """Returns 0 for what is not a duration."""
+def _parse_seconds(value: object) -> float:
+    """Returns a number or a duration as seconds, and 0 for anything else."""
     try:
         is_number = isinstance(value, int | float) and not isinstance(value, bool)
         return float(str(value)) if is_number else units.parse(value, "duration")

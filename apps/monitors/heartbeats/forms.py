@@ -27,7 +27,7 @@ class HeartbeatForm(forms.Form):
         self._heartbeat = heartbeat
 
     def save(self) -> bool:
-        """Returns False if the form has errors."""
+        """Saves the heartbeat, or returns False if the form has errors."""
         try:
             return self.is_valid() and bool(changes.save(self._heartbeat, self.cleaned_data))
         except BadInput as error:

@@ -14,8 +14,8 @@ from apps.monitors.models import Heartbeat, Watcher
 MAX_GAP = timedelta(seconds=25)  # between two confirmations; a longer one was an outage
 
 
-def excuse(heartbeats: QuerySet[Heartbeat], start: datetime, end: datetime) -> None:
-    """Those whose call may have been lost in this time are expected as if they had called at its end."""
+def extend_deadlines(heartbeats: QuerySet[Heartbeat], start: datetime, end: datetime) -> None:
+    """Treats each heartbeat whose call may have been lost in this time as if it had called at `end`."""
     for heartbeat in heartbeats.filter(late_at__gte=start, excusable_from__lte=end):
         deadline = schedule.deadline(heartbeat, end)
         if heartbeat.late_at and deadline["late_at"] > heartbeat.late_at:
@@ -23,12 +23,12 @@ def excuse(heartbeats: QuerySet[Heartbeat], start: datetime, end: datetime) -> N
 
 
 def confirmed_until() -> datetime | None:
-    """A heartbeat counts as late only if its deadline is before this time."""
+    """Returns until when calls could be received. Only an earlier deadline makes a heartbeat late."""
     return Watcher.objects.values_list("receiving_until", flat=True).first()
 
 
 class Reception:
-    """Only the monitor that holds the `Watcher` has one."""
+    """Tracks whether a web process could receive calls. Only the monitor that holds the `Watcher` has one."""
 
     def __init__(self) -> None:
         self._since: dict[tuple[str, int], datetime] = {}  # from when each web process is known to have run
@@ -45,13 +45,13 @@ class Reception:
             return before
         with transaction.atomic():
             if before and (not lasting or until - before > MAX_GAP):
-                excuse(Heartbeat.objects.all(), before, now)
+                extend_deadlines(Heartbeat.objects.all(), before, now)
             Watcher.objects.update(receiving_until=until)
         return until
 
 
 def _silences() -> dict[tuple[str, int], float]:
-    """The seconds since each living web process was heard. Without Redis, the web is assumed to work."""
+    """Returns the seconds since each living web process was heard. Without Redis, one is assumed to work."""
     try:
         if settings.REDIS_URL:  # type: ignore[misc]  # unknown to the stubs
             alive = (one for one in presence.processes() if one.kind == "web" and one.alive)

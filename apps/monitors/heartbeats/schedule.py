@@ -22,7 +22,7 @@ class Deadline(TypedDict):
 
 
 def interval(schedule: str) -> float | None:
-    """The seconds between two calls; None for a cron expression."""
+    """Returns the seconds between two calls, or None for a cron expression."""
     try:
         return units.parse(schedule, "duration")
     except ValueError:
@@ -37,6 +37,7 @@ def is_cron(schedule: str) -> bool:
 
 
 def deadline(heartbeat: Heartbeat, after: datetime) -> Deadline:
+    """Returns when the next call after `after` is late, and from when an outage of chaosboard excuses it."""
     grace = timedelta(seconds=heartbeat.grace)
     if seconds := interval(heartbeat.schedule):
         due, early = after + timedelta(seconds=seconds), timedelta(seconds=EARLY * seconds) + grace
@@ -61,7 +62,7 @@ def expect_end(heartbeat: Heartbeat) -> None:
 
 
 def _next_cron_time(heartbeat: Heartbeat, after: datetime) -> datetime:
-    """Skips two answers of CronSim around a change of the clocks, at which cron runs no job.
+    """Returns the next cron time, skipping two answers of CronSim at which cron runs no job.
 
     In a repeated hour, CronSim returns the first of two equal times, even if it is past.
     If the clocks skip midnight, it may return a time that does not exist.

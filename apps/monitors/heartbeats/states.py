@@ -6,7 +6,7 @@ from apps.monitors.models import Heartbeat
 
 
 def state_of(heartbeat: Heartbeat, now: datetime) -> str:
-    """`waiting` for the end of its first job, `ok`, `late` or `failed`."""
+    """Returns `ok`, `late`, `failed`, or `waiting` until the first job has ended."""
     if heartbeat.failure:
         return "failed"
     if heartbeat.late_at and heartbeat.late_at < now:

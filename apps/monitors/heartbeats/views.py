@@ -27,18 +27,23 @@ UNKNOWN_SUFFIX = "Unknown suffix. Use /start, /fail, /log, or an exit status suc
 @login_not_required
 @csrf_exempt
 def call(request: HttpRequest, key: str, outcome: str = "") -> HttpResponse:
-    """`outcome` is the rest of the path. The body of the request is not read: see `chaosboard.serving.body_limit`."""
+    """Receives a job's call. `outcome` is the rest of the path.
+
+    The body of the request is not read: see `chaosboard.serving.body_limit`.
+    """
     if request.method not in METHODS:
-        return _answer(HTTPStatus.METHOD_NOT_ALLOWED)
-    if (asked := calls.read(outcome.strip("/"), request.GET.get("rid", ""))) is None:
-        return _answer(HTTPStatus.BAD_REQUEST, UNKNOWN_SUFFIX)
+        return _text_response(HTTPStatus.METHOD_NOT_ALLOWED)
+    if (asked := calls.parse_call(outcome.strip("/"), request.GET.get("rid", ""))) is None:
+        return _text_response(HTTPStatus.BAD_REQUEST, UNKNOWN_SUFFIX)
     try:
-        return _answer(calls.take(key, asked))
+        return _text_response(calls.receive_call(key, asked))
     except (OperationalError, InterfaceError):
-        return _answer(HTTPStatus.SERVICE_UNAVAILABLE, "chaosboard can't reach its database. Try again.")
+        return _text_response(
+            HTTPStatus.SERVICE_UNAVAILABLE, "chaosboard can't reach its database. Try again."
+        )
 
 
-def _answer(status: HTTPStatus, text: str = "") -> HttpResponse:
+def _text_response(status: HTTPStatus, text: str = "") -> HttpResponse:
     """Returns one line of text, since it ends up in the output of a job."""
     response = add_privacy_headers(HttpResponse(f"{text or status.phrase}\n", "text/plain", status=status))
     response["Allow"] = ", ".join(METHODS)
@@ -49,12 +54,12 @@ def _answer(status: HTTPStatus, text: str = "") -> HttpResponse:
 
 @require_http_methods(["GET", "HEAD", "POST"])
 def add(request: HttpRequest, pk: int) -> HttpResponse:
-    return _form(request, Heartbeat(target=get_object_or_404(Target, pk=pk)))
+    return _handle_form(request, Heartbeat(target=get_object_or_404(Target, pk=pk)))
 
 
 @require_http_methods(["GET", "HEAD", "POST"])
 def edit(request: HttpRequest, pk: int) -> HttpResponse:
-    return _form(request, get_object_or_404(Heartbeat, pk=pk))
+    return _handle_form(request, get_object_or_404(Heartbeat, pk=pk))
 
 
 @require_POST
@@ -70,13 +75,13 @@ def delete(request: HttpRequest, pk: int) -> HttpResponse:
     return redirect("targets:detail", heartbeat.target_id)
 
 
-def _form(request: HttpRequest, heartbeat: Heartbeat) -> HttpResponse:
+def _handle_form(request: HttpRequest, heartbeat: Heartbeat) -> HttpResponse:
     is_new, form = heartbeat.pk is None, HeartbeatForm(request.POST or None, heartbeat)
     context = {"form": form, "heartbeat": heartbeat, "name": heartbeat.name, "target": heartbeat.target}
     status, is_saved = HTTPStatus.OK, False
     if request.method == "POST":
         try:
-            with versions.saving(None if is_new else heartbeat, versions.sent_by(request)):
+            with versions.lock_unless_stale(None if is_new else heartbeat, versions.posted_version(request)):
                 status, is_saved = HTTPStatus.BAD_REQUEST, form.save()
         except versions.Stale:
             status = HTTPStatus.CONFLICT

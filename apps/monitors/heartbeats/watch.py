@@ -14,7 +14,7 @@ CONFIRM_EVERY = timedelta(seconds=10)  # while no deadline has passed
 
 
 class Heartbeats:
-    """The thread that uses the database calls all methods."""
+    """Finds late and failed heartbeats. The thread that uses the database calls all methods."""
 
     def __init__(self) -> None:
         self.problems: dict[int, list[Problem]] = {}  # by the key of a service
@@ -22,12 +22,14 @@ class Heartbeats:
         self._refreshed_at: datetime | None = None
 
     def refresh(self, now: datetime, excused: Collection[int], *, holds: bool) -> None:
-        """The jobs of `excused` services need not call now. `holds`: this monitor holds the `Watcher`."""
+        """Updates `problems`. `excused` services need not call now. `holds` says that this monitor has the `Watcher`."""
         if not Heartbeat.objects.exists():
             self.problems = {}
             return
         if excused:
-            reception.excuse(Heartbeat.objects.filter(target__in=excused), self._refreshed_at or now, now)
+            reception.extend_deadlines(
+                Heartbeat.objects.filter(target__in=excused), self._refreshed_at or now, now
+            )
         self._refreshed_at, until = now, reception.confirmed_until()
         if holds and (
             until is None
@@ -38,22 +40,22 @@ class Heartbeats:
         late = Q(late_at__lt=until) if until else Q(pk=None)
         self.problems = {}
         for heartbeat in Heartbeat.objects.filter(late | ~Q(failure="")).select_related("target"):
-            self.problems.setdefault(heartbeat.target_id, []).append(_problem(heartbeat))
+            self.problems.setdefault(heartbeat.target_id, []).append(_describe_problem(heartbeat))
 
 
-def _problem(heartbeat: Heartbeat) -> Problem:
-    """The work of a worker is its whole job. On another service, a heartbeat stands for a job beside it."""
+def _describe_problem(heartbeat: Heartbeat) -> Problem:
+    """Describes a late or failed heartbeat. It lowers the uptime only of a worker, whose whole job it is."""
     assert heartbeat.late_at
     part, is_worker = HEARTBEAT + heartbeat.name, heartbeat.target.kind == WORKER
     subject = names.subject_of(heartbeat.name)
     if heartbeat.failure and heartbeat.called_at:
         text = f"{subject} reported {heartbeat.failure}."
         return Problem(part, subject, "failing", text, heartbeat.called_at.timestamp(), is_worker)
-    text = f"{subject} is late. {_last_sign(heartbeat)}"
+    text = f"{subject} is late. {_describe_last_call(heartbeat)}"
     return Problem(part, subject, "late", text, heartbeat.late_at.timestamp(), is_worker)
 
 
-def _last_sign(heartbeat: Heartbeat) -> str:
+def _describe_last_call(heartbeat: Heartbeat) -> str:
     last = heartbeat.started_at or heartbeat.called_at
     assert last
     time = f"{last.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC"

@@ -14,8 +14,8 @@ from apps.targets.models import Target
 from engine.target import WORKER
 
 
-def begin(incidents: Sequence[Incident]) -> None:
-    """Notes which services are monitored now, and which of them stand for users: journeys and entry services."""
+def start_counting(incidents: Sequence[Incident]) -> None:
+    """Sets up each incident's counters for its monitored dependents, and marks those that stand for users."""
     if not incidents:
         return
     needed_by, now = services.needed_by(), timezone.now()
@@ -33,8 +33,8 @@ def begin(incidents: Sequence[Incident]) -> None:
         ]
 
 
-def count(failures: Iterable[tuple[int, datetime, bool]]) -> None:
-    """Takes the service and time of each check that failed for clients, and whether it only timed out."""
+def count_failed_checks(failures: Iterable[tuple[int, datetime, bool]]) -> None:
+    """Adds failed checks to the open incidents. Each is a service, a time, and whether it only timed out."""
     by_service: dict[int, list[tuple[datetime, bool]]] = {}
     for key, at, timed_out in failures:
         by_service.setdefault(key, []).append((at, timed_out))

@@ -23,7 +23,7 @@ class Doubts:
             self._overload = now, overload.text
         self._starting = None
 
-    def of(self, check: ServiceCheck) -> str:
+    def explain_timeouts(self, check: ServiceCheck) -> str:
         """Returns the circumstance that may explain the failures of this check, or ""."""
         if not check.only_timed_out:
             return ""
@@ -35,7 +35,7 @@ class Doubts:
 
 
 def _under_starting_runs() -> set[int]:
-    """The services of the applications that a run puts under load before its first fault."""
+    """Returns the services of the applications that a run puts under load before its first fault."""
     starting = Run._base_manager.filter(state=Run.State.RUNNING, injections=None)
     if not (targets := set(starting.values_list("target", flat=True))):
         return targets

@@ -16,7 +16,7 @@ from apps.monitors.incidents import ServiceCheck
 from apps.monitors.models import Incident, Status
 from apps.targets.models import Target
 from engine import drivers
-from engine.collectors.shared.postmortem import NodeSecrets, Postmortem, revealed
+from engine.collectors.shared.postmortem import NodeSecrets, Postmortem, reveal_secrets
 from engine.drivers.docker import stops
 from engine.drivers.logs import files
 from engine.formats.json_object import Json
@@ -48,7 +48,7 @@ class _Watched:
     first_exit: Json = field(default_factory=dict)  # since the last good check
 
     def poll(self) -> None:
-        """Keeps the exit that began an outage when a restart adds another. Two reports of one exit are merged."""
+        """Polls the node for an exit. Keeps the one that began the outage, and merges two reports of it."""
         self.postmortem.poll()
         first, latest = self.first_exit, self.postmortem.exit
         if not first or first["at"] <= self.up_at - SLACK or latest["at"] - first["at"] < SAME_EXIT:
@@ -56,7 +56,7 @@ class _Watched:
 
 
 class Evidence:
-    """The evidence thread calls `collect`. The other methods never wait."""
+    """Collects exits and logs of nodes. The evidence thread calls `collect`. The other methods never wait."""
 
     def __init__(
         self, obtained: Callable[[str], Iterable[str]], permit: Callable[[EngineTarget, Node], None]
@@ -72,6 +72,7 @@ class Evidence:
         self._oom_kills: deque[int | None] = deque(maxlen=oom_kills.SAMPLES + 1)
 
     def take(self, check: ServiceCheck) -> None:
+        """Notes which nodes a check found up or failing. A node that has changed is polled at once."""
         for node in check.nodes:
             if watched := self._nodes.get((check.target, node["name"])):
                 self._failing[check.target] = check.status != Status.UP
@@ -92,7 +93,7 @@ class Evidence:
 
     def collect(self) -> None:
         if self.services is not self._loaded:
-            self._load(self.services)
+            self._watch_nodes(self.services)
         if not self._nodes:
             return
         with host_snapshot.taken():
@@ -106,9 +107,9 @@ class Evidence:
             self._poll_due()
 
     def close(self) -> None:
-        self._load(())
+        self._watch_nodes(())
 
-    def _load(self, services: Sequence[tuple[Target, EngineTarget]]) -> None:
+    def _watch_nodes(self, services: Sequence[tuple[Target, EngineTarget]]) -> None:
         wanted = [
             (row, service, node)
             for row, service in services
@@ -117,7 +118,7 @@ class Evidence:
         ]
         wanted = sorted(wanted, key=lambda one: not one[2].control)[:MAX_NODES]
         documents = [one.to_dict() for one in with_journeys(s for _, s in services)] if wanted else []
-        secrets, nodes = frozenset(revealed(documents)), {}
+        secrets, nodes = frozenset(reveal_secrets(documents)), {}
         for row, service, node in wanted:
             # A selector takes the address from a node that has ended.
             settings = (
@@ -141,7 +142,7 @@ class Evidence:
 
     def _poll_due(self) -> None:
         # After an out-of-memory kill, all nodes need fresh counters, or a later SIGKILL would look like another.
-        self._oom_kills.append(oom_kills.on_host())
+        self._oom_kills.append(oom_kills.count_on_host())
         now, is_urgent = time.monotonic(), len(set(self._oom_kills)) > 1
         for watched in sorted(self._nodes.values(), key=lambda watched: watched.due):
             if time.monotonic() > now + BUDGET:
@@ -151,11 +152,14 @@ class Evidence:
                 if watched.is_back:
                     watched.is_back = False
                     watched.postmortem.forget_logs()
-                with _isolated(watched):
+                with _log_and_ignore_errors(watched):
                     watched.poll()
 
     def _capture(self, incident: Incident) -> bool:
-        """Reads a node's logs once, and again at its exit, which may follow long after it closed its port."""
+        """Stores the exits and last log lines of the incident's nodes, and returns whether it read any.
+
+        It reads a node's logs once, and again at its exit, which may follow long after it closed its port.
+        """
         key, node_exits = incident.target_id, dict(incident.exits or {})
         logs: dict[str, list[Json]] = {}
         for name in (incident.nodes or [name for service, name in self._nodes if service == key])[:MAX_LOGS]:
@@ -164,10 +168,10 @@ class Evidence:
                 continue
             if watched.captured != incident.pk or self.exit_of(key, name):
                 logs[name] = []
-                with _isolated(watched):
+                with _log_and_ignore_errors(watched):
                     watched.poll()
                     if self.exit_of(key, name):
-                        node_exits[name] = _with_stop(watched.postmortem.node, watched.first_exit)
+                        node_exits[name] = _mark_if_stopped(watched.postmortem.node, watched.first_exit)
                     logs[name] = watched.postmortem.last_lines()
         if logs:
             earlier = incident.logs or {}  # a restarted monitor must not replace the lines from the start
@@ -183,7 +187,8 @@ class Evidence:
         return bool(logs)
 
 
-def _with_stop(node: Node, end: Json) -> Json:
+def _mark_if_stopped(node: Node, end: Json) -> Json:
+    """Returns the exit, marked as a deliberate stop if the node's manager says that it was one."""
     if end["out_of_memory"] or not stops.was_stopped(node, end["at"]):
         return end
     is_forced = end["signal"] == "SIGKILL" or end["status"] == 128 + signal.SIGKILL
@@ -192,8 +197,8 @@ def _with_stop(node: Node, end: Json) -> Json:
 
 
 @contextmanager
-def _isolated(watched: _Watched) -> Iterator[None]:
-    """An error of one node's driver must not stop the evidence of the others."""
+def _log_and_ignore_errors(watched: _Watched) -> Iterator[None]:
+    """Logs an error of one node's driver, so that it does not stop the evidence of the others."""
     try:
         yield
     except Exception as error:

@@ -18,7 +18,7 @@ def is_later_stop(incident: Incident, node: str, end: Json) -> bool:
     return bool(was_told and not end["out_of_memory"] and end["at"] > began + SHUTDOWN)
 
 
-def causing(incident: Incident) -> dict[str, Json]:
+def causing_exits(incident: Incident) -> dict[str, Json]:
     """Returns the exits that belong to the failure, by node."""
     exits = (incident.exits or {}).items()
     return {node: end for node, end in exits if not is_later_stop(incident, node, end)}

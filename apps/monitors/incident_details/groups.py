@@ -33,8 +33,8 @@ class _Open:
     main: int
 
 
-def join(new: Collection[Incident]) -> None:
-    """Finds the main incident of each of these open ones, and the earlier ones that they explain."""
+def group_incidents(new: Collection[Incident]) -> None:
+    """Makes these new incidents parts of those that explain them, and the other way round."""
     if not new or not (needed_by := services.needed_by()):
         return
     linked = set(needed_by).union(*needed_by.values())
@@ -56,9 +56,9 @@ def join(new: Collection[Incident]) -> None:
     for one in sorted(explained, key=lambda one: (-len(explained[one]), one.began)):
         for dependent in explained[one]:
             if keys & {one.pk, dependent.pk}:
-                groups.put(dependent, into=one)
+                groups.move_into(dependent, into=one)
     _join_stops([one for one in explained if one.has_stopped], keys, groups, entries_by_service(needed_by))
-    _store([one for one in ongoing.values() if one.main != before[one]])
+    _store_groups([one for one in ongoing.values() if one.main != before[one]])
 
 
 class _Groups:
@@ -71,7 +71,7 @@ class _Groups:
     def main_of(self, one: _Open) -> _Open:
         return self._by_key.get(one.main, one)
 
-    def put(self, one: _Open, into: _Open) -> None:
+    def move_into(self, one: _Open, into: _Open) -> None:
         """Moves a main incident with its parts. A part stays where it is, so a shared dependent joins no two causes."""
         if one.main == one.pk != into.main:
             for member in self._members.pop(one.pk):
@@ -80,19 +80,19 @@ class _Groups:
 
 
 def _join_stops(stops: list[_Open], new: set[int], groups: _Groups, entries: dict[int, set[int]]) -> None:
-    """Joins the stops that follow each other in an application. That of a shared service joins its applications."""
+    """Groups the stops that follow each other in an application. A shared service's stop joins all of its."""
     latest: dict[object, _Open] = {}  # the last stop in each application
-    for one in sorted(stops, key=_order):
+    for one in sorted(stops, key=_by_start):
         places = [(entry, one.scope) for entry in entries.get(one.service, ())]
-        previous = sorted((latest[place] for place in places if place in latest), key=_order)
+        previous = sorted((latest[place] for place in places if place in latest), key=_by_start)
         together = [other for other in previous if new & {one.pk, other.pk} and _stop_together(other, one)]
         first, *later = *together, one
         for other in later:
-            groups.put(groups.main_of(other), into=first)
+            groups.move_into(groups.main_of(other), into=first)
         latest |= dict.fromkeys(places, one)
 
 
-def _order(one: _Open) -> tuple[float, int]:
+def _by_start(one: _Open) -> tuple[float, int]:
     return one.began, one.pk
 
 
@@ -114,7 +114,10 @@ def _open_since(since: datetime) -> Iterable[_Open]:
 
 
 def _explains(dependency: _Open, dependent: _Open) -> bool:
-    """Errors can follow the loss of a dependency late, as when a pool runs out. A crash follows at once."""
+    """Returns whether the dependency's incident explains the dependent's, by their scope and timing.
+
+    Errors can follow the loss of a dependency late, as when a pool runs out. A crash follows at once.
+    """
     window = LATE if dependency.is_whole and not dependent.has_stopped else TOGETHER
     early = EARLY if dependency.has_stopped and dependent.has_stopped else 2 * EARLY
     delay = dependent.began - dependency.began
@@ -125,7 +128,7 @@ def _stop_together(first: _Open, second: _Open) -> bool:
     return second.began - first.began <= TOGETHER + max(first.interval, second.interval)
 
 
-def _store(moved: list[_Open]) -> None:
+def _store_groups(moved: list[_Open]) -> None:
     if not moved:
         return
     rows.update(Incident, ("part_of",), [(one.main, one.pk) for one in moved])
@@ -135,13 +138,13 @@ def _store(moved: list[_Open]) -> None:
     Incident.objects.filter(pk__in=confirmed).exclude(doubt="").update(doubt="")
 
 
-def leave(incidents: Collection[Incident]) -> None:
+def ungroup(incidents: Collection[Incident]) -> None:
     """Dissolves what these incidents belong to or lead, since their cause has changed."""
     if keys := [incident.pk for incident in incidents]:
         Incident.objects.filter(Q(pk__in=keys) | Q(part_of__in=keys)).update(part_of=None)
 
 
-def outlasting(mains: Collection[int], ended_before: datetime) -> list[Incident]:
+def outlasting_parts(mains: Collection[int], ended_before: datetime) -> list[Incident]:
     """Returns the real parts that are still open, of those main incidents that ended in time."""
     parts = Incident.objects.filter(part_of__in=mains, part_of__ended_at__lte=ended_before)
     return list(parts.filter(ended_at=None, hurt=False).select_related("target").defer("logs"))

@@ -27,8 +27,8 @@ class Message(NamedTuple):
     is_end: bool
 
 
-def about(incident: Incident, name: str, what: str, news: str = "") -> Message:
-    """While an experiment has an active fault there, an incident is no more than an information."""
+def build_message(incident: Incident, name: str, what: str, news: str = "") -> Message:
+    """Returns the notification “`name` is `what`”. If a run causes the incident, it is only informative."""
     severity = Severity.CRITICAL if incident.status in OUTAGES else Severity.WARNING
     name = qualified_names(Target).get(incident.target_id, name)
     title = f"{name} is {what}"
@@ -37,7 +37,7 @@ def about(incident: Incident, name: str, what: str, news: str = "") -> Message:
         severity = Severity.INFO
         title = f"Run {incident.run_id} {'no longer ' if incident.ended_at else ''}affects {name}"
     elif incident.doubt:
-        cause = unconfirmed(incident)
+        cause = unconfirmed_note(incident)
     if incident.ended_at:
         first_line = f"The incident began at {incident.began_at.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC."
     else:
@@ -45,12 +45,12 @@ def about(incident: Incident, name: str, what: str, news: str = "") -> Message:
     return Message(incident, severity, title, f"{first_line}\n{cause}", bool(incident.ended_at))
 
 
-def unconfirmed(incident: Incident) -> str:
+def unconfirmed_note(incident: Incident) -> str:
     return f"Unconfirmed: checks timed out while {incident.doubt}"
 
 
 def failed_with(names: Sequence[str]) -> str:
-    """`shop and nginx failed with it`"""
+    """Returns a phrase such as `shop and nginx failed with it`."""
     named = (
         [*names[: MAX_NAMED - 1], f"{len(names) - MAX_NAMED + 1} more"] if len(names) > MAX_NAMED else names
     )
@@ -58,6 +58,7 @@ def failed_with(names: Sequence[str]) -> str:
 
 
 def send(messages: Sequence[Message], *, has_links: bool) -> None:
+    """Sends the notifications, and folds those of an incident's parts into that of the main incident."""
     if not messages or not (has_routes() or has_told([one.incident.pk for one in messages if one.is_end])):
         return
     for incident, severity, title, text, is_end in messages:
@@ -80,17 +81,17 @@ def send(messages: Sequence[Message], *, has_links: bool) -> None:
     ):
         groups[main] |= {main: main_name, part: name}
     for main, names in groups.items():
-        folding.fold(main, names.keys() - {main}, partial(_others, names))
-    send(_uncovered([one.incident for one in messages if one.is_end]), has_links=True)
+        folding.fold_notices(main, names.keys() - {main}, partial(_describe_other_parts, names))
+    send(_messages_for_remaining_parts([one.incident for one in messages if one.is_end]), has_links=True)
 
 
-def _others(names: Mapping[int, str], incident: int) -> str:
+def _describe_other_parts(names: Mapping[int, str], incident: int) -> str:
     others = dict.fromkeys(name for key, name in names.items() if key != incident)
     return failed_with(list(others))
 
 
-def _uncovered(ended: Sequence[Incident]) -> list[Message]:
-    """A part that was told may have stood for other parts. If it ends before them, they are told now."""
+def _messages_for_remaining_parts(ended: Sequence[Incident]) -> list[Message]:
+    """Returns messages for the open parts that an ended part had stood for in a notification."""
     mains = {part.part_of_id for part in ended if part.part_of_id and has_told([part.pk])}
     rest = Incident.objects.filter(part_of__in=mains, ended_at=None).select_related("target").defer("logs")
-    return [about(part, part.target.name, f"still {part.condition}") for part in rest]
+    return [build_message(part, part.target.name, f"still {part.condition}") for part in rest]

@@ -2,6 +2,6 @@
 
 from apps.monitors.logins.refusals import Refusal
 from apps.monitors.logins.session import Session
-from apps.monitors.logins.warnings import warn
+from apps.monitors.logins.warnings import warn_of_refused_logins
 
-__all__ = ["Refusal", "Session", "warn"]
+__all__ = ["Refusal", "Session", "warn_of_refused_logins"]

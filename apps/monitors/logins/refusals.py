@@ -33,6 +33,7 @@ class Refusal(NamedTuple):
 
     @classmethod
     def after(cls, earlier: "Refusal | None", credentials: str, at_least: float) -> Self:
+        """Returns the state after one more refusal, with a longer pause of `at_least` seconds."""
         now, tries = timezone.now(), earlier.tries if earlier else 0
         pause = min(max(FIRST_PAUSE * GROWTH ** min(tries, 10), at_least), MAX_PAUSE)
         since = earlier.since if earlier else now.isoformat()
@@ -44,7 +45,7 @@ class Refusal(NamedTuple):
 
 
 def is_refused(journey: Journey, outcome: Pass, trail: trails.Trail) -> bool:
-    """Whether the application, without an error of its own, let no user in. The pass must have had a new login."""
+    """Returns whether the application refused the login, as opposed to failing. The pass must have logged in anew."""
     status, cause = trail.answer.status if trail.answer else 0, cause_of(outcome.error)
     is_limited = rate_limits.is_limited(outcome.error)
     if status in NO_LOGIN_THERE or not (is_limited or cause in logins.REFUSALS):
@@ -63,7 +64,7 @@ def is_refused(journey: Journey, outcome: Pass, trail: trails.Trail) -> bool:
 
 
 def _notices_refusal(setup: Sequence[Request]) -> bool:
-    """Whether it tests more than the status of the login. Many answer a wrong password with 200."""
+    """Returns whether the setup checks more than the login's status. Many answer a wrong password with 200."""
     login = max((i for i, request in enumerate(setup) if request.changes_data), default=0)
     return any(r.keep or r.contains or r.check or r.redirects_to for r in setup[login:])
 
@@ -73,5 +74,5 @@ def _is_login_step(request: Request) -> bool:
 
 
 def _may_log_in(request: Request) -> bool:
-    """A setup may also just make a cart."""
+    """Returns whether the request may be a login. A setup may also just make a cart."""
     return names_login(request.url) or any(map(templates.has_secret, templates.texts(request.sent)))

@@ -21,7 +21,7 @@ SERVER_ERROR = 500
 
 
 class Check(NamedTuple):
-    """`error` is "" after a good pass. Without `is_made`, it says why the journey was not checked."""
+    """The result of a pass. `error` is "" after a good one. Without `is_made`, it says why none was made."""
 
     error: str
     is_made: bool = True
@@ -34,7 +34,7 @@ class _Played(NamedTuple):
 
     @property
     def symptom(self) -> tuple[int, int]:
-        """The request that failed, and its status. All errors of the server count as one."""
+        """Returns the request that failed, and its status. All errors of the server count as one."""
         return self.outcome.request, min(self.trail.answer.status if self.trail.answer else 0, SERVER_ERROR)
 
 
@@ -56,13 +56,13 @@ class Session:
         self._real: dict[tuple[int, int], float] = {}  # symptoms that a new login did not end, and until when
 
     async def check(self, *, is_decisive: bool) -> Check | None:
-        """Returns None while a refused login must wait. A failure of a decisive check opens an incident."""
+        """Sends one pass, or returns None while a refused login must wait. A decisive failure opens an incident."""
         try:
             player = Player(self._journey, self._services, on_secret=lambda text, _: self._on_secret(text))
         except EngineError as error:
             self.refusal = None
             return Check(str(error), is_made=False)
-        if (credentials := self._digest(player)) != self._credentials:
+        if (credentials := self._credentials_digest(player)) != self._credentials:
             self._user, self._credentials, self.refusal = User(0), credentials, None
         if self.refusal and self.refusal.seconds_left > 0:
             return None
@@ -70,27 +70,29 @@ class Session:
             player.users[0] = self._user
         self._user = player.users[0]
         try:
-            return self._judge(await self._play_with_good_login(player, is_decisive))
+            return self._conclude_check(await self._play_with_good_login(player, is_decisive))
         finally:
             for secret in player.context.secrets(self._user, {}):
                 self._on_secret(secret)
             await player.close()
 
-    def _digest(self, player: Player) -> str:
+    def _credentials_digest(self, player: Player) -> str:
         identity = repr((sorted(player.context.revealed), self._services[0].connection))
         return salted_hmac("monitored login", identity, algorithm="sha256").hexdigest()
 
     async def _play_with_good_login(self, player: Player, is_decisive: bool) -> _Played:
-        """Applications show an expired login in many ways. So a pass that fails with a kept one is repeated."""
+        """Sends a pass, and repeats it with a new login if it fails with a kept one, which may have expired."""
         user, setup = self._user, len(self._journey.setup)
         is_kept, count = user.logged_in, user.logins
         first = await self._play(player)
         if first.outcome.status is not Status.BAD or first.outcome.request < setup:
             return first
         if not is_kept:
-            return self._note_real(first)
+            return self._remember_real_failure(first)
         if user.logins > count:  # later steps may have sent values of the old session
-            return self._note_real(await self._play(player) if first.outcome.request > setup else first)
+            return self._remember_real_failure(
+                await self._play(player) if first.outcome.request > setup else first
+            )
         is_server_error = first.symptom[1] == SERVER_ERROR
         is_real = time.monotonic() < self._real.get(first.symptom, 0.0)
         if user.logged_in and (is_real or rate_limits.is_limited(first.outcome.error)):
@@ -101,22 +103,23 @@ class Session:
         second = await self._play(player)
         if is_server_error and self._is_refused(second):  # the old session still shows when the error ends
             user.logged_in = True
-            return self._note_real(first, refusals.MAX_PAUSE)
-        return self._note_real(second)
+            return self._remember_real_failure(first, refusals.MAX_PAUSE)
+        return self._remember_real_failure(second)
 
     async def _play(self, player: Player) -> _Played:
         mark = Marks.new().next()
         trail = trails.Trail(trails.trace_id_of(mark))
         return _Played(await player.play(mark, self._user, trail), trail)
 
-    def _note_real(self, played: _Played, seconds: float = logins.UNPROVED_LIFETIME) -> _Played:
+    def _remember_real_failure(self, played: _Played, seconds: float = logins.UNPROVED_LIFETIME) -> _Played:
+        """Remembers for some seconds that a new login does not end this symptom."""
         self._real[played.symptom] = time.monotonic() + seconds
         return played
 
     def _is_refused(self, played: _Played) -> bool:
         return refusals.is_refused(self._journey, *played)
 
-    def _judge(self, played: _Played) -> Check:
+    def _conclude_check(self, played: _Played) -> Check:
         outcome, answer = played.outcome, played.trail.answer
         if outcome.ok:
             self.refusal, self._real = None, {}

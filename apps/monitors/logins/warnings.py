@@ -8,7 +8,7 @@ from apps.notifications.services import notify
 TRIES = 2  # a single refusal may be the work of a fault, or of a short limit on logins
 
 
-def warn() -> None:
+def warn_of_refused_logins() -> None:
     """Notifies once for each series of refusals, and resolves the alerts of those that have ended."""
     keys = []
     refused = Journey.objects.filter(refusal__tries__gte=TRIES, target__paused=False)

@@ -17,44 +17,44 @@ PERIOD = re.compile(r"(?:from )?(?P<start>.+) (?:for (?P<length>.+)|(?:to|until)
 TIME_OF_DAY = re.compile(r"\d|noon|midday|midnight", re.IGNORECASE)
 
 
-def refusal(message: str) -> BadInput:
+def bad_period(message: str) -> BadInput:
     return BadInput([Problem("maintenance", message)])
 
 
 def read_length(text: object) -> timedelta:
-    """Raises BadInput."""
+    """Parses a duration of up to 30 days. Raises BadInput."""
     try:
         seconds = units.parse(text, "duration")
     except ValueError:
         seconds = 0.0
     if not 0 < seconds <= MAX_LENGTH.total_seconds():
-        raise refusal("Enter a duration up to 30 days, for example 2h.")
+        raise bad_period("Enter a duration up to 30 days, for example 2h.")
     return timedelta(seconds=seconds)
 
 
 def read_plan(text: str, zone: str, now: datetime) -> PlannedMaintenance:
-    """Returns a plan that has no service yet. Raises BadInput."""
+    """Parses a period into a plan that has no service yet. Raises BadInput."""
     text = " ".join(text.split())
     if len(text) > MAX_TEXT or not text.isprintable():
-        raise refusal(f"Enter up to {MAX_TEXT} characters.")
+        raise bad_period(f"Enter up to {MAX_TEXT} characters.")
     if not (period := PERIOD.fullmatch(text)):
-        raise refusal(f"Enter a start and an end, such as {EXAMPLES}.")
-    plan = PlannedMaintenance(when=text, timezone=zone, starts=_read_line(period["start"], zone))
+        raise bad_period(f"Enter a start and an end, such as {EXAMPLES}.")
+    plan = PlannedMaintenance(when=text, timezone=zone, starts=_parse_cron_line(period["start"], zone))
     if period["length"]:
         plan.length = read_length(period["length"])
     elif TIME_OF_DAY.search(period["start"]) and TIME_OF_DAY.search(period["end"]):
-        plan.ends = _read_line(period["end"], zone)
+        plan.ends = _parse_cron_line(period["end"], zone)
     else:
-        raise refusal(f"Give the start and the end a time of day, such as {EXAMPLES}.")
+        raise bad_period(f"Give the start and the end a time of day, such as {EXAMPLES}.")
     try:
         _check_occurrences(plan, now)
     except OverflowError:
-        raise refusal("This date is too far away. Check its year.") from None
+        raise bad_period("This date is too far away. Check its year.") from None
     return plan
 
 
-def _read_line(text: str, zone: str) -> str:
-    line = cron.fields(text)
+def _parse_cron_line(text: str, zone: str) -> str:
+    line = cron.to_cron_line(text)
     try:
         cron.check(line, zone)
     except BadInput as error:
@@ -66,31 +66,31 @@ def _read_line(text: str, zone: str) -> str:
 
 
 def _check_occurrences(plan: PlannedMaintenance, now: datetime) -> None:
-    starts = cron.following(plan.starts, plan.timezone, now, CHECKED_STARTS)
+    starts = cron.next_times(plan.starts, plan.timezone, now, CHECKED_STARTS)
     if (last := latest_start(plan, now)) and (end_of(plan, last) > now or end_of(plan, last) == last):
         starts.insert(0, last)
     if not starts:
-        raise refusal("This time has passed.")
+        raise bad_period("This time has passed.")
     for start, following in zip(starts, [*starts[1:], None], strict=True):
         end = end_of(plan, start)
         if not start < end <= start + MAX_LENGTH:
-            raise refusal("Maintenance must end after its start, and within 30 days.")
+            raise bad_period("Maintenance must end after its start, and within 30 days.")
         if following and following < end:
-            raise refusal("Maintenance must end before it starts again.")
+            raise bad_period("Maintenance must end before it starts again.")
 
 
 def latest_start(plan: PlannedMaintenance, now: datetime) -> datetime | None:
     """Returns the last start up to now, unless it is too long ago to matter."""
-    starts = cron.between(plan.starts, plan.timezone, now - (plan.length or MAX_LENGTH), now).times
+    starts = cron.times_between(plan.starts, plan.timezone, now - (plan.length or MAX_LENGTH), now).times
     return starts[-1] if starts else None
 
 
 def next_start(plan: PlannedMaintenance, now: datetime) -> datetime | None:
-    return next(cron.after(plan.starts, plan.timezone, now), None)
+    return next(cron.times_after(plan.starts, plan.timezone, now), None)
 
 
 def end_of(plan: PlannedMaintenance, start: datetime) -> datetime:
-    """Returns the start itself if no end follows it."""
+    """Returns when the maintenance that begins at `start` ends, or `start` itself if no end follows."""
     if plan.length:
         return start + plan.length
-    return next(cron.after(plan.ends, plan.timezone, start), start)
+    return next(cron.times_after(plan.ends, plan.timezone, start), start)

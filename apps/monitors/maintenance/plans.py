@@ -25,7 +25,7 @@ def add(target: Target, when: str, zone: str) -> None:
     plan = periods.read_plan(when, zone, now)
     plan = target.planned_maintenance.filter(when=plan.when, timezone=zone).first() or plan
     if not plan.pk and target.planned_maintenance.count() >= MAX_PER_SERVICE:
-        raise periods.refusal(
+        raise periods.bad_period(
             f"A service can have {MAX_PER_SERVICE} plans for maintenance. Delete one first."
         )
     plan.target = target
@@ -34,7 +34,7 @@ def add(target: Target, when: str, zone: str) -> None:
 
 @transaction.atomic
 def delete(plan: PlannedMaintenance) -> str:
-    """Also ends the maintenance that the plan has started. Returns the message for the user."""
+    """Deletes the plan, and ends the maintenance that it has started. Returns the message for the user."""
     target, now = plan.target, timezone.now()
     plan.delete()
     if plan.until and target.maintenance_until == plan.until:

@@ -49,7 +49,10 @@ class _Watched:
 
 
 class Sampler:
-    """One thread calls `collect`. The other methods never wait. `permit` raises Refused for another team's node."""
+    """Samples the resources of nodes. One thread calls `collect`, and the other methods never wait.
+
+    `permit` raises Refused for another team's node.
+    """
 
     def __init__(self, permit: Callable[[Target, Node], None]) -> None:
         self.samples: deque[NodeSample] = deque(maxlen=MAX_WAITING)
@@ -59,7 +62,7 @@ class Sampler:
         self._pool = ThreadPoolExecutor(THREADS, "monitor-drivers")
 
     def watch(self, services: Sequence[tuple[int, Target, float]]) -> None:
-        """Takes the key, the definition and the check interval of each service."""
+        """Sets the services to sample, each given by its key, its definition and its check interval."""
         self._services, nodes = {key: service for key, service, _ in services}, {}
         for key, service, every in services:
             for node in (node for node in service.nodes if node.control not in ("", "memory", "link")):
@@ -74,7 +77,7 @@ class Sampler:
         self._nodes = nodes
 
     def take(self, check: ServiceCheck) -> None:
-        """Keeps the lag of replicas. A node that is back gets its next sample at once."""
+        """Keeps the replica lag in a check. A node that is back gets its next sample at once."""
         for node in check.nodes:
             if "lag" in node:
                 slot = Slot(lag=node["lag"])
@@ -91,14 +94,14 @@ class Sampler:
             if watched.due <= now and (watched.asking is None or watched.asking.done()):
                 watched.due = now + watched.every - 0.5  # rounds are a second apart
                 if sample := watched.meter.sample_at_once():
-                    self._keep(watched, sample)
+                    self._queue_sample(watched, sample)
                 else:
-                    watched.asking = self._pool.submit(self._ask, watched)
+                    watched.asking = self._pool.submit(self._sample_through_driver, watched)
 
     def close(self) -> None:
         self._pool.shutdown(wait=False, cancel_futures=True)
 
-    def _ask(self, watched: _Watched) -> None:
+    def _sample_through_driver(self, watched: _Watched) -> None:
         try:
             if watched.node.control != "process":  # which logs in nowhere, and runs no program for a sample
                 rights.refuse_unlisted(drivers.privileges_of(watched.node, "driver"))
@@ -110,11 +113,11 @@ class Sampler:
             return
         watched.retry = RETRY
         if sample:
-            self._keep(watched, sample)
+            self._queue_sample(watched, sample)
         else:
             watched.due = time.monotonic() + RETRY
 
-    def _keep(self, watched: _Watched, sample: Sample) -> None:
+    def _queue_sample(self, watched: _Watched, sample: Sample) -> None:
         slot = Slot(
             memory=sample.memory,
             millicores=round((sample.cpu or 0) * 1000),
@@ -123,7 +126,7 @@ class Sampler:
             cpu_limit=sample.cpu_limit,
             restarts=sample.restarts,
         )
-        if slot.stored():
+        if slot.to_stored():
             self.samples.append(
                 NodeSample(watched.service, watched.node.name, timezone.now().timestamp(), slot)
             )

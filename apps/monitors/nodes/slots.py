@@ -11,7 +11,7 @@ T = TypeVar("T", int, float)
 
 
 class Slot(NamedTuple):
-    """A figure that was not measured is None. The rarer ones come last, so that they are seldom stored."""
+    """A node's figures in a short time, None where not measured. The rare ones come last, to save space."""
 
     memory: int | None = None  # bytes, the highest
     millicores: int = 0  # the sum of `cpu_samples`
@@ -23,12 +23,12 @@ class Slot(NamedTuple):
 
     @property
     def cpu(self) -> float | None:
-        """Cores, on average."""
+        """Returns the average CPU use in cores."""
         return round(self.millicores / self.cpu_samples / 1000, 4) if self.cpu_samples else None
 
     @classmethod
-    def merged(cls, slots: Sequence[Sequence[Any]]) -> "Slot":
-        """One slot for the time of all these, which may be as they are stored."""
+    def merge(cls, slots: Sequence[Sequence[Any]]) -> "Slot":
+        """Returns one slot for the time of all these slots, which may be in their stored form."""
         memory, millicores, cpu_samples, lag, memory_limit, cpu_limit, restarts = zip_longest(_EMPTY, *slots)
         return cls(
             _highest(memory),
@@ -40,8 +40,8 @@ class Slot(NamedTuple):
             _sum(restarts),
         )
 
-    def stored(self) -> Sequence[Any]:
-        """The fields without the empty ones at the end."""
+    def to_stored(self) -> Sequence[Any]:
+        """Returns the fields as a list, without the empty ones at the end."""
         fields = list(self)
         while fields and fields[-1] == _EMPTY[len(fields) - 1]:
             fields.pop()

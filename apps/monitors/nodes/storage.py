@@ -12,7 +12,7 @@ from django.db.models.functions import Cast
 from django.utils import timezone
 
 from apps import rows
-from apps.monitors._spans import between
+from apps.monitors._spans import buckets_between
 from apps.monitors._write_interval import write_interval
 from apps.monitors.models import Bucket, NodeBucket
 from apps.monitors.nodes.slots import WIDTHS, Slot
@@ -44,6 +44,7 @@ class Figures(NamedTuple):
 
 
 def store(samples: Sequence[NodeSample]) -> None:
+    """Merges the samples into the buckets of their minute and their hour."""
     for span, width in WIDTHS.items():
         by_start: dict[int, list[NodeSample]] = defaultdict(list)
         for sample in samples:
@@ -55,31 +56,31 @@ def store(samples: Sequence[NodeSample]) -> None:
             for key, node, at, slot in own:
                 slots, second = buckets[key].setdefault(node, {}), str(int(at - first) // width * width)
                 slots[second] = (
-                    Slot.merged([slot, slots[second]]).stored() if second in slots else slot.stored()
+                    Slot.merge([slot, slots[second]]).to_stored() if second in slots else slot.to_stored()
                 )
             values = [(key, span, start, nodes) for key, nodes in buckets.items()]
             rows.upsert(NodeBucket, ("target", "span", "start"), ("nodes",), values)
 
 
 def read(buckets: Q, width: int) -> Iterator[NodeSample]:
-    """The slots of these buckets, merged into ones of `width` seconds. Those of each node come oldest first."""
+    """Returns the slots of these buckets, merged to `width` seconds. Those of each node come oldest first."""
     groups: dict[tuple[int, str, int], list[Sequence[object]]] = defaultdict(list)
     for key, start, nodes in NodeBucket.objects.filter(buckets).values_list("target_id", "start", "nodes"):
         first = int(start.timestamp())
         for node, slots in nodes.items():
             for second, slot in slots.items():
                 groups[key, node, (first + int(second)) // width * width].append(slot)
-    return (NodeSample(*place, Slot.merged(groups[place])) for place in sorted(groups))
+    return (NodeSample(*place, Slot.merge(groups[place])) for place in sorted(groups))
 
 
 def latest(keys: Collection[int] | None = None) -> dict[Place, Figures]:
-    """By service and node; of all services that the reader may see, without `keys`."""
+    """Returns the current figures by service and node, for these `keys` or all visible services."""
     now, chosen = timezone.now(), Q() if keys is None else Q(target__in=keys)
-    restarts = _count_restarts(between(Bucket.Span.HOUR, now - DAY, now) & chosen)
+    restarts = _count_restarts(buckets_between(Bucket.Span.HOUR, now - DAY, now) & chosen)
     figures = {place: Figures(restarts=restarts[place]) for place in sorted(restarts)}
     sampled_at: dict[Place, float] = {}
     for key, node, at, slot in read(
-        between(Bucket.Span.MINUTE, now - RECENT, now) & chosen, WIDTHS[Bucket.Span.MINUTE]
+        buckets_between(Bucket.Span.MINUTE, now - RECENT, now) & chosen, WIDTHS[Bucket.Span.MINUTE]
     ):
         known = figures.get((key, node), Figures())
         if slot.memory is not None:
@@ -109,7 +110,7 @@ def _count_restarts(buckets: Q) -> dict[Place, int]:
 def _drop_outdated(
     figures: dict[Place, Figures], sampled_at: dict[Place, float], chosen: Q, now: float
 ) -> None:
-    """A new leader has no lag any more, and a process that has ended uses nothing. One that hangs still does."""
+    """Removes the lag of leaders and failing nodes, and the usage of ended processes. A hanging one keeps it."""
     nodes = Node.objects.filter(chosen, Q(up=False) | Q(leads=True))
     states = list(nodes.values_list("target_id", "name", "up", "target__look_every"))
     services = 0 if all(is_up for _, _, is_up, _ in states) else Target._base_manager.count()

@@ -6,11 +6,11 @@ from apps.monitors.story.summary import (
     TABS,
     Period,
     Summary,
-    mains,
+    main_incidents,
     open_incidents,
-    period,
     summaries,
-    times,
+    summarize_period,
+    uptime_by_service,
 )
 
 __all__ = [
@@ -19,9 +19,9 @@ __all__ = [
     "Details",
     "Period",
     "Summary",
-    "mains",
+    "main_incidents",
     "open_incidents",
-    "period",
     "summaries",
-    "times",
+    "summarize_period",
+    "uptime_by_service",
 ]

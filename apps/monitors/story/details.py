@@ -63,7 +63,7 @@ class Details(Summary):
 
     @cached_property
     def run(self) -> Run | None:
-        """None also for a run of another team."""
+        """Returns the run that caused the incident, or None if there is none or it is another team's."""
         return Run.objects.filter(pk=self.incident.run_id).first() if self.incident.run_id else None
 
     @cached_property
@@ -84,7 +84,7 @@ class Details(Summary):
 
     @property
     def first_exit(self) -> Json | None:
-        causing = exits.causing(self.incident)
+        causing = exits.causing_exits(self.incident)
         return next((end for end in self.exits if end["node"] in causing), None)
 
     @cached_property
@@ -121,7 +121,7 @@ class Details(Summary):
 
     @property
     def basis(self) -> str:
-        """What the statement about users rests on."""
+        """Returns a phrase that names the checks on which the statement about users rests."""
         rows = [row for row in self.audience if row["service"] in self.services]
         if failed := [row for row in rows if row["failed"]]:
             return f"checks of {self._names(failed)} failed"
@@ -134,7 +134,7 @@ class Details(Summary):
     def _names(self, rows: list[Json]) -> str:
         return join([self.services[row["service"]].name for row in rows])
 
-    def _concurrent(self, **condition: object) -> list[Incident]:
+    def _concurrent_incidents(self, **condition: object) -> list[Incident]:
         rows = (
             Incident.objects.filter(began_at__lt=self.end, **condition).select_related("target").defer("logs")
         )
@@ -142,7 +142,7 @@ class Details(Summary):
 
     @cached_property
     def dependents(self) -> list[Dependent]:
-        incidents = {other.target_id: other for other in self._concurrent(target__in=self.services)}
+        incidents = {other.target_id: other for other in self._concurrent_incidents(target__in=self.services)}
         return [
             Dependent(
                 key,
@@ -156,14 +156,14 @@ class Details(Summary):
 
     @property
     def other_dependents(self) -> list[Dependent]:
-        """Those that are not listed as parts."""
+        """Returns the dependents that are not listed as parts of the incident."""
         inside = {part.target_id for part in self.parts}
         return [dependent for dependent in self.dependents if dependent.id not in inside]
 
     @cached_property
     def dependencies(self) -> list[Incident]:
         """The incidents of the service's dependencies that were open when this one began, the latest first."""
-        return self._concurrent(
+        return self._concurrent_incidents(
             target__needed_by=self.incident.target_id, began_at__lte=self.incident.began_at + NEAR
         )
 
@@ -193,7 +193,10 @@ class Details(Summary):
         return sorted(strips.values(), key=lambda strip: strip.name)
 
     def _checks_since_problem(self) -> list[Change]:
-        """A problem is among the checks only once it has lasted long enough, but its incident began earlier."""
+        """Returns the checks with each problem dated back to the start of the incident.
+
+        A problem is among the checks only once it has lasted long enough, but its incident began earlier.
+        """
         checks: list[Change] = [(at, states) for at, states in self.incident.checks or ()]
         problems, began = set(self.incident.problems or ()), self.incident.began_at.timestamp()
         noticed = next(
@@ -209,7 +212,7 @@ class Details(Summary):
 
     @cached_property
     def experiment(self) -> Experiment:
-        """Errors without an exit are reproduced at the dependency that failed with them."""
+        """Returns a test that reproduces the incident. Errors without an exit are traced to a failed dependency."""
         seen, cause = {self.incident.pk}, self
         while cause.failure != State.DOWN and not cause.first_exit:
             if not (further := [other for other in cause.dependencies if other.pk not in seen]):

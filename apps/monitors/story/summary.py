@@ -12,7 +12,7 @@ from django.db.models import Q, QuerySet
 from django.utils import timezone
 
 from apps.monitors.incident_details import exits
-from apps.monitors.incident_details.messages import failed_with, unconfirmed
+from apps.monitors.incident_details.messages import failed_with, unconfirmed_note
 from apps.monitors.incidents import WORST
 from apps.monitors.models import ENTRY, EVIDENCE, JOURNEYS, Bucket, Incident, State, Status
 from apps.monitors.uptime import SUMS, share_of
@@ -38,7 +38,7 @@ class Service(NamedTuple):
 
 @dataclass
 class Summary:
-    """`services` has those of `Incident.noticed` that the reader may see."""
+    """An incident in words. `services` has those of `Incident.noticed` that the reader may see."""
 
     incident: Incident
     services: Mapping[int, Service]
@@ -50,7 +50,7 @@ class Summary:
 
     @property
     def is_recovering(self) -> bool:
-        """Whether it has ended, and some of its parts have not."""
+        """Returns whether the incident has ended while some of its parts have not."""
         return bool(self.incident.ended_at) and any(part.ended_at is None for part in self.parts)
 
     @property
@@ -68,14 +68,14 @@ class Summary:
 
     @property
     def failure(self) -> str:
-        """The `State` in which the first failed part was last seen failing; "" if that was not recorded."""
+        """Returns the `State` in which the first failed part was last seen failing, or "" if unrecorded."""
         parts = (self.incident.nodes or [])[:1] or (JOURNEYS, ENTRY)
         states = (states.get(part) for _, states in reversed(self.incident.checks or []) for part in parts)
         return next((state for state in states if state not in (None, State.UP, State.SLOW)), "")
 
     @property
     def nodes(self) -> list[str]:
-        """Those that failed; of an open incident, those that still do."""
+        """Returns the nodes that failed. For an open incident, these are the ones that still fail."""
         incident, nodes = self.incident, self.incident.nodes or []
         last = incident.checks[-1][1] if incident.checks and not incident.ended_at else {}
         return [node for node in nodes if last.get(node) not in (State.UP, State.SLOW)] or nodes
@@ -87,7 +87,7 @@ class Summary:
 
     @property
     def _failures(self) -> list[tuple[float, list[str]]]:
-        """The time and the failed parts of each change in which any part failed."""
+        """Returns the time and the failed parts of each change in which any part failed."""
         began = self.incident.began_at.timestamp()
         changes = (
             (at, [part for part, state in states.items() if state not in (State.UP, State.SLOW)])
@@ -108,7 +108,10 @@ class Summary:
 
     @property
     def _problem_part(self) -> str:
-        """The first cause of a closed incident, or the oldest present one; "" unless it is a `Problem`."""
+        """Returns the part that caused the incident if it is a `Problem`, such as a late heartbeat, or else "".
+
+        For a closed incident, that is its first cause. For an open one, it is the oldest present cause.
+        """
         if not (problems := self.incident.problems) or not (failures := self._failures):
             return ""
         _, failed = failures[0 if self.incident.ended_at else -1]
@@ -117,12 +120,12 @@ class Summary:
 
     @property
     def problem(self) -> list[str]:
-        """The subject and the condition of the `Problem` that the incident is about; empty if checks have failed."""
+        """Returns the subject and condition of the incident's `Problem`, or [] if checks have failed."""
         return list((self.incident.problems or {}).get(self._problem_part, ()))
 
     @property
     def headline(self) -> str:
-        """`shop2 has been down for 4 min`"""
+        """Returns a sentence such as `shop2 has been down for 4 min`."""
         incident, nodes = self.incident, self.nodes
         subject, is_plural = incident.target.name, False
         condition = {Status.DOWN: "down", Status.FAILING: "failing"}.get(Status(incident.status), "degraded")
@@ -146,19 +149,19 @@ class Summary:
 
     @property
     def exit(self) -> str:
-        """`It was killed by SIGTERM.`, or "" if no exit is known."""
-        causing = exits.causing(self.incident)
+        """Returns a sentence such as `It was killed by SIGTERM.`, or "" if no exit is known."""
+        causing = exits.causing_exits(self.incident)
         node = next((node for node in self.nodes if node in causing), None)
         return f"{'It' if self.nodes == [node] else node} {causing[node]['how']}." if node else ""
 
     @property
     def audience(self) -> list[Json]:
-        """The rows of `Incident.noticed` that stand for users."""
+        """Returns the rows of `Incident.noticed` that stand for users: entries, and those with journeys."""
         return [row for row in self.incident.noticed or () if row["is_entry"] or row["has_journeys"]]
 
     @property
     def impact(self) -> str:
-        """`errors`, `unaffected`, or "" where the checks can't tell."""
+        """Returns the impact on users: `errors`, `unaffected`, or "" if the checks can't tell."""
         incident, rows = self.incident, self.audience
         if incident.doubt:
             return ""
@@ -176,12 +179,12 @@ class Summary:
 
     @property
     def only_waited(self) -> bool:
-        """Whether chaosboard gave up first in each failed check that stands for users."""
+        """Returns whether each failed check that stands for users was a timeout."""
         return all(row["failed"] == row.get("timed_out", 0) for row in self.audience)
 
     @property
     def remaining(self) -> str:
-        """`2 of 3 nodes still answer`, if the service's own nodes stand for its users."""
+        """Returns `2 of 3 nodes still answer` if the service's own nodes stand for its users, or else ""."""
         incident = self.incident
         if not incident.checks or [row["service"] for row in self.audience] != [incident.target_id]:
             return ""
@@ -208,21 +211,21 @@ class Summary:
 
     @property
     def text(self) -> str:
-        """The sentences after the headline."""
+        """Returns the sentences that follow the headline."""
         run = self.incident.run_id
         names = list(dict.fromkeys(part.target.name for part in self.parts))
         others = f"{failed_with(names)}." if names else ""
         if self.incident.hurt:
             sentences = [f"{f'Run {run}' if run else 'A run'} caused this.", others]
         elif self.incident.doubt:
-            sentences = [f"{unconfirmed(self.incident)}.", others]
+            sentences = [f"{unconfirmed_note(self.incident)}.", others]
         else:
             sentences = [f"It did not recover after run {run}." if run else "", self.exit, others, self.users]
         return " ".join(filter(None, sentences))
 
 
 def summaries(incidents: Iterable[Incident]) -> list[Summary]:
-    """Two queries. Select each incident with its `target`."""
+    """Returns a Summary of each incident, in two queries. Select the incidents with their `target`."""
     rows = list(incidents)
     named = Target.objects.filter(pk__in={0, *(one["service"] for row in rows for one in row.noticed or ())})
     services = {key: Service(*values) for key, *values in named.values_list("pk", *Service._fields)}
@@ -233,14 +236,14 @@ def summaries(incidents: Iterable[Incident]) -> list[Summary]:
     return [Summary(row, services, parts[row.pk]) for row in rows]
 
 
-def mains(condition: Q) -> QuerySet[Incident]:
-    """One incident for each cause. A part stands for itself if its main one is hidden or fails the condition."""
+def main_incidents(condition: Q) -> QuerySet[Incident]:
+    """Returns one matching incident for each cause. A part counts if its main one is hidden or doesn't match."""
     found: QuerySet[Incident] = Incident.objects.filter(condition)
     return found.exclude(part_of__in=found.values("pk"))
 
 
 def open_incidents() -> list[Summary]:
-    """The real ones that the reader may see: the worst first, then the oldest. One for each cause."""
+    """Returns the visible real incidents, one for each cause: the worst first, then the oldest."""
     rows = Incident.objects.filter(CAUSES["real"], ended_at=None).select_related("target").defer("logs")
     by_cause: dict[int, Incident] = {}
     for row in sorted(rows, key=lambda row: (WORST.index(row.status), row.began_at)):
@@ -256,14 +259,16 @@ class Period(NamedTuple):
     incidents: int  # real ones that were open at any time in it
 
 
-def times(start: datetime, end: datetime) -> dict[int, tuple[float, float]]:
+def uptime_by_service(start: datetime, end: datetime) -> dict[int, tuple[float, float]]:
     """Returns the seconds of uptime and of downtime of each service, in the hours that overlap the period."""
     hours = Bucket.objects.filter(span=Bucket.Span.HOUR, start__gt=start - timedelta(hours=1), start__lt=end)
     sums = hours.order_by().values_list("target").annotate(good=SUMS["uptime"], bad=SUMS["downtime"])
     return {key: (good, bad) for key, good, bad in sums}
 
 
-def period(start: datetime, end: datetime, known: Iterable[tuple[float, float]] | None = None) -> Period:
-    """Two queries. `known` are the `times` of the period, if the caller has them."""
-    real = mains(TABS["real"] & Q(began_at__lt=end) & ~Q(ended_at__lt=start))
-    return Period(share_of(list(known or times(start, end).values())), real.count())
+def summarize_period(
+    start: datetime, end: datetime, known: Iterable[tuple[float, float]] | None = None
+) -> Period:
+    """Returns the period's uptime and its number of real incidents. `known` are its uptimes, if already read."""
+    real = main_incidents(TABS["real"] & Q(began_at__lt=end) & ~Q(ended_at__lt=start))
+    return Period(share_of(list(known or uptime_by_service(start, end).values())), real.count())

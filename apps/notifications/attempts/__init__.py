@@ -5,7 +5,7 @@ So another worker takes over only if the first has died.
 """
 
 from apps.notifications.attempts.attempt import PATIENCE, Attempt
-from apps.notifications.attempts.claims import MAX_SENDING, renewed, turn_of
-from apps.notifications.attempts.watching import watched
+from apps.notifications.attempts.claims import MAX_SENDING, keep_claim, try_lock_route
+from apps.notifications.attempts.watching import track_delivery
 
-__all__ = ["MAX_SENDING", "PATIENCE", "Attempt", "renewed", "turn_of", "watched"]
+__all__ = ["MAX_SENDING", "PATIENCE", "Attempt", "keep_claim", "track_delivery", "try_lock_route"]

@@ -28,18 +28,18 @@ class Attempt:
         self.reached.add(_digest(receiver))
 
     def note_refusal(self, status: int, retry_after: str) -> None:
-        """`retry_after` is the value of that header."""
+        """Notes a refused request, and how long its Retry-After header asks to wait."""
         self.is_rate_limited |= status == 429
-        self.wait = max(self.wait, _wait(retry_after.strip()))
+        self.wait = max(self.wait, _parse_retry_after(retry_after.strip()))
 
 
 def _digest(receiver: str) -> str:
-    """The name of a receiver may contain a token."""
+    """Returns a keyed hash of the receiver, since its name may contain a token."""
     return salted_hmac(__name__, receiver, algorithm="sha256").hexdigest()[:32]
 
 
-def _wait(retry_after: str) -> timedelta:
-    """Reads seconds or an HTTP date."""
+def _parse_retry_after(retry_after: str) -> timedelta:
+    """Parses a Retry-After header, which has seconds or an HTTP date."""
     if re.fullmatch(r"[0-9]+(\.[0-9]+)?", retry_after):
         return timedelta(seconds=min(float(retry_after), MAX_WAIT.total_seconds()))
     with suppress(ValueError, OverflowError):

@@ -17,8 +17,8 @@ _turns: dict[int, threading.Lock] = {}
 
 
 @contextmanager
-def renewed(claimed: QuerySet[Any]) -> Iterator[None]:
-    """Keeps the claim for as long as the block takes."""
+def keep_claim(claimed: QuerySet[Any]) -> Iterator[None]:
+    """Renews the claim on these rows in a thread, for as long as the block takes."""
     ended = threading.Event()
 
     def renew() -> None:
@@ -38,8 +38,8 @@ def renewed(claimed: QuerySet[Any]) -> Iterator[None]:
 
 
 @contextmanager
-def turn_of(route: int) -> Iterator[bool]:
-    """Whether this thread may send to the route. A silent service must not take all threads of a worker."""
+def try_lock_route(route: int) -> Iterator[bool]:
+    """Yields whether this thread may send to the route. A silent service must not take all threads."""
     lock = _turns.setdefault(route, threading.Lock())
     is_free = lock.acquire(blocking=False)
     try:

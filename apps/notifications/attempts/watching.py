@@ -12,7 +12,7 @@ _attempt: ContextVar[Attempt | None] = ContextVar("attempt", default=None)
 
 
 @contextmanager
-def watched(service: Any, name: str, attempt: Attempt) -> Iterator[None]:
+def track_delivery(service: Any, name: str, attempt: Attempt) -> Iterator[None]:
     """Has the service skip the channels and numbers that it reached before. `name` tells it from other services."""
     _watch_requests()
     service.is_delivered = lambda key, per_message=False: attempt.has_reached(f"{name} {key!r}")
@@ -26,7 +26,10 @@ def watched(service: Any, name: str, attempt: Attempt) -> Iterator[None]:
 
 @cache
 def _watch_requests() -> None:
-    """Apprise has no hook for responses. After a 429, some of its services sleep for as long as they are told."""
+    """Patches `requests` so that the attempt learns of refusals, and so that a 429 raises.
+
+    Apprise has no hook for responses. After a 429, some of its services sleep for as long as they are told.
+    """
     import requests
 
     original = requests.api.request

@@ -24,12 +24,12 @@ class Mailbox(NamedTuple):
         return self.address
 
     def in_ascii(self) -> "Mailbox":
-        """With the domain as mail servers take it. Raises BadInput."""
+        """Returns the mailbox with its domain in ASCII, as mail servers take it. Raises BadInput."""
         local, _, domain = self.address.rpartition("@")
         if not local.isascii():
-            raise _refused(f"Can't send to or from “{self.address}”. Use only ASCII characters before the @.")
+            raise _bad_url(f"Can't send to or from “{self.address}”. Use only ASCII characters before the @.")
         if not (host := ascii_host(domain)).isascii():
-            raise _refused(f"“{domain}” is not a valid domain. Check its spelling.")
+            raise _bad_url(f"“{domain}” is not a valid domain. Check its spelling.")
         return Mailbox(self.name, f"{local}@{host}")
 
 
@@ -39,7 +39,7 @@ def mailboxes(text: str) -> list[Mailbox]:
     rest = text.strip().lstrip(",; ")
     while rest:
         if not (match := _MAILBOX.match(rest)):
-            raise _refused(f"“{re.split('[,;]', rest)[0]}” is not an e-mail address.")
+            raise _bad_url(f"“{re.split('[,;]', rest)[0]}” is not an e-mail address.")
         name, address = (match["name"] or "").strip(), match["bare"] or match["address"]
         if name.startswith('"'):
             name = re.sub(r"\\(.)", r"\1", name[1:-1])
@@ -48,5 +48,5 @@ def mailboxes(text: str) -> list[Mailbox]:
     return list(found.values())
 
 
-def _refused(why: str) -> BadInput:
+def _bad_url(why: str) -> BadInput:
     return BadInput([Problem("url", why)])

@@ -86,9 +86,9 @@ def _send(
         with _connect(backend) as smtp:
             refusals = [refusal for envelope in envelopes for refusal in _submit(smtp, envelope, attempt)]
     except smtplib.SMTPAuthenticationError as error:
-        refusals = [f"The mail server refused the user name or password ({_reply(*error.args)})."]
+        refusals = [f"The mail server refused the user name or password ({_format_reply(*error.args)})."]
     except smtplib.SMTPResponseException as error:
-        refusals = [f"The mail server did not accept the message: {_reply(*error.args)}"]
+        refusals = [f"The mail server did not accept the message: {_format_reply(*error.args)}"]
     except ssl.SSLCertVerificationError as error:
         refusals = [f"Can't use the mail server: {reason(error)}. {remedy_for(error, how_to_trust)}"]
     except OSError as error:
@@ -115,7 +115,7 @@ def _connect(backend: EmailBackend) -> Iterator[smtplib.SMTP]:
 
 
 def _log_in(smtp: smtplib.SMTP, user: str, password: str) -> None:
-    """smtplib takes only ASCII, where RFC 4616 asks for UTF-8."""
+    """Logs in, also with a non-ASCII user or password. smtplib refuses those, but RFC 4616 allows UTF-8."""
     if (user + password).isascii():
         smtp.login(user, password)
         return
@@ -132,7 +132,7 @@ def _log_in(smtp: smtplib.SMTP, user: str, password: str) -> None:
 
 
 def _submit(smtp: smtplib.SMTP, envelope: _Envelope, attempt: Attempt) -> list[str]:
-    """Leaves out the recipients of earlier attempts. Returns a sentence for each refusal."""
+    """Sends the letter to the recipients that no attempt has reached. Returns a sentence for each refusal."""
     if not (waiting := [address for address in envelope.recipients if not attempt.has_reached(address)]):
         return []
     try:
@@ -140,14 +140,16 @@ def _submit(smtp: smtplib.SMTP, envelope: _Envelope, attempt: Attempt) -> list[s
     except smtplib.SMTPRecipientsRefused as error:
         refused = error.recipients
     except smtplib.SMTPDataError as error:
-        return [f"The mail server did not accept the message for {waiting[0]}: {_reply(*error.args)}"]
+        return [f"The mail server did not accept the message for {waiting[0]}: {_format_reply(*error.args)}"]
     else:
         for address in set(waiting) - refused.keys():
             attempt.note_reached(address)
-    return [f"The mail server refused {address}: {_reply(*reply)}" for address, reply in refused.items()]
+    return [
+        f"The mail server refused {address}: {_format_reply(*reply)}" for address, reply in refused.items()
+    ]
 
 
-def _reply(code: int, text: bytes | str, *_: object) -> str:
+def _format_reply(code: int, text: bytes | str, *_: object) -> str:
     return f"{code} {text.decode(errors='replace') if isinstance(text, bytes) else text}"
 
 

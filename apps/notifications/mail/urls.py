@@ -11,15 +11,17 @@ STAND_IN = "sender@example.com"  # Apprise needs a sender that it can read
 
 
 def service_of(url: str, asset: Any) -> Any:
-    """Apprise's service with the addresses as typed; None for a URL that Apprise refuses. Raises BadInput."""
+    """Returns Apprise's service with the addresses as typed, or None if it refuses the URL. Raises BadInput."""
     import apprise
 
     options = apprise.plugins.url_to_dict(url)  # type: ignore[no-untyped-call]  # Apprise gives it no types
     if not options:
         return None
     query = options["qsd"]
-    senders, targets = _typed(query.get("from", "")), _typed(",".join(options["targets"]))
-    copies = {key: typed for key in ("cc", "bcc", "reply_to") if (typed := _typed(options.get(key, "")))}
+    senders, targets = _parse_addresses(query.get("from", "")), _parse_addresses(",".join(options["targets"]))
+    copies = {
+        key: typed for key in ("cc", "bcc", "reply_to") if (typed := _parse_addresses(options.get(key, "")))
+    }
     others = {key: value for key, value in options.items() if key not in copies}
     if senders:
         others["from_addr"] = STAND_IN
@@ -39,8 +41,8 @@ def service_of(url: str, asset: Any) -> Any:
     return service
 
 
-def _typed(text: str) -> list[Mailbox]:
-    """Empty for Apprise's own notations, such as `Name:address`, which are left to it."""
+def _parse_addresses(text: str) -> list[Mailbox]:
+    """Parses e-mail addresses. Returns none for Apprise's own notations, such as `Name:address`."""
     try:
         found = mailboxes(text)
     except BadInput:

@@ -82,7 +82,7 @@ class AddressForm(forms.Form):
         self._stored: dict[str, str] = {}
         if route and route.pk:
             self._others = self._others.exclude(pk=route.pk)
-            self._stored = urls.read(urls.provider_of(route.shown_url), route.revealed_url())
+            self._stored = urls.split_url(urls.provider_of(route.shown_url), route.revealed_url())
         self.initial = {**self.initial, **self._stored, **dict.fromkeys(SECRETS, "")}
         for name in FIELDS.get(self._stored.get("provider", ""), ("url",)):
             if name in SECRETS and self._stored.get(name):
@@ -128,15 +128,18 @@ class AddressForm(forms.Form):
         for hidden in unused_fields(provider):
             self.errors.pop(hidden, None)
         if not self.errors.keys() & {"provider", *own}:
-            data["url"] = self._url(provider, {name: data[name] for name in own})
+            data["url"] = self._build_url(provider, {name: data[name] for name in own})
         if data.get("name") == "":
             label = Provider(provider).label
             names = chain([label], (f"{label} {number}" for number in count(2)))
             data["name"] = next(name for name in names if not self._others.filter(name=name).exists())
         return data
 
-    def _url(self, provider: str, fields: dict[str, str]) -> str:
-        """A stored password is kept only for the same server, so that editing can't send it elsewhere."""
+    def _build_url(self, provider: str, fields: dict[str, str]) -> str:
+        """Builds and validates the provider's URL from its fields.
+
+        A stored password is kept only for the same server, so that editing can't send it elsewhere.
+        """
         main, stored = next(iter(fields)), self._stored
         if stored and provider in (stored["provider"], Provider.OTHER):
             if fields.get("url") == "":
@@ -147,7 +150,7 @@ class AddressForm(forms.Form):
             raise forms.ValidationError({main: MISSING[main]})
         if provider == Provider.EMAIL:
             self._check_server(fields)
-        url = urls.build(provider, fields)
+        url = urls.build_url(provider, fields)
         if provider == Provider.WEBHOOK and not url.startswith(("http://", "https://")):
             raise forms.ValidationError({main: "Enter a URL that begins with https:// or http://."})
         try:

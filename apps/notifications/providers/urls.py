@@ -38,9 +38,9 @@ def provider_of(shown_url: str) -> Provider:
     return SCHEMES.get(shown_url.partition(":")[0], Provider.OTHER)
 
 
-def build(provider: str, fields: Mapping[str, str]) -> str:
+def build_url(provider: str, fields: Mapping[str, str]) -> str:
     if provider == Provider.EMAIL:
-        return _mail(fields)
+        return _build_mail_url(fields)
     if provider == Provider.PAGERDUTY:  # Apprise requires an API key, which the Events API does not use
         return f"pagerduty://{fields['key']}@unused/chaosboard?image=no&region={fields['region'] or 'us'}"
     if provider == Provider.DISCORD:  # Apprise knows one host, and has its own name for the thread
@@ -48,7 +48,7 @@ def build(provider: str, fields: Mapping[str, str]) -> str:
     return fields["url"]
 
 
-def _mail(fields: Mapping[str, str]) -> str:
+def _build_mail_url(fields: Mapping[str, str]) -> str:
     recipients = ",".join(map(str, mailboxes(fields["recipients"])))
     if not (server := fields["server"]):
         return f"mailto:{recipients}"
@@ -64,8 +64,8 @@ def _mail(fields: Mapping[str, str]) -> str:
     return f"mailto://{login}{server}?{urlencode(query, quote_via=quote)}"  # Apprise reads + as a plus sign
 
 
-def read(provider: Provider, url: str) -> dict[str, str]:
-    """Returns the fields that `build` turns into this URL. One with further options is edited as Other."""
+def split_url(provider: Provider, url: str) -> dict[str, str]:
+    """Returns the form's fields that would build this URL. A URL with further options is edited as Other."""
     fields = {"provider": provider.value, "url": url}
     if provider not in (Provider.EMAIL, Provider.PAGERDUTY):
         return fields
@@ -86,6 +86,6 @@ def read(provider: Provider, url: str) -> dict[str, str]:
                 "username": user,
                 "password": unquote(parts.password or ""),
             }
-        if build(provider, fields) == url:
+        if build_url(provider, fields) == url:
             return fields
     return {"provider": Provider.OTHER.value, "url": url}

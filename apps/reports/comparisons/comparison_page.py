@@ -185,7 +185,7 @@ def _pair(base: Compared, other: Compared) -> dict[str, object]:
     texts = [dump(side.run.version.document) for side in (base, other)]
     prints = [target_print(side.run.target_document) for side in (base, other)]
     targets = [dump(side.run.target_document) for side in (base, other)]
-    decision = changes.decide(base.run, other.run)
+    decision = changes.compare_pair(base.run, other.run)
     return {
         "other": other,
         "differences": rows,

@@ -61,7 +61,7 @@ def _trend(request: HttpRequest, of: str, pk: int) -> HttpResponse:
     if subject is None:
         raise Http404
     page: dict[str, Any] = {"of": of, "subject": subject, **context(of, pk)}
-    changes = _changes.between(datetime.fromtimestamp(0, UTC), timezone.now()).changes
+    changes = _changes.changes_between(datetime.fromtimestamp(0, UTC), timezone.now()).changes
     page["changes"] = [change for change in changes if getattr(change, of) == pk]
     in_doubt = _times_in_doubt(of, pk)
     page["rows"] = [(point, in_doubt.get(point.run)) for point in page["points"]]

@@ -14,7 +14,7 @@ MAX_LABELS = 4  # of faults
 MAX_CHARTS = 2
 
 
-def shortened(context: dict[str, Any]) -> dict[str, object]:
+def summary_context(context: dict[str, Any]) -> dict[str, object]:
     """Returns the context of `reports/summary.html`, from that of the whole report."""
     table = folded(context["report"])
     rows = [(service, row) for service, own in (*table.open, *table.folded) for row in own]
@@ -37,6 +37,7 @@ def shortened(context: dict[str, Any]) -> dict[str, object]:
 
 
 def _shortened_timeline(timeline: Timeline) -> Timeline:
+    """Returns the timeline with at most MAX_STRIPS strips, keeping users and those with an outage."""
     strips, cluster = timeline.strips, timeline.cluster
     ranks = [(own.kind != "users", not own.paths[DOWN], not own.paths[PARTLY]) for own in strips]
     kept = sorted(range(len(strips)), key=lambda i: ranks[i])[:MAX_STRIPS]

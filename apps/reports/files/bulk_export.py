@@ -15,7 +15,7 @@ from apps.runs.models import Figures, Run
 from apps.runs.pages import filters
 from apps.runs.templatetags.impact import impact_words
 from apps.spreadsheet import download, format_rows
-from engine.formats.text import shown
+from engine.formats.text import display_word
 
 FIGURES = ("detect", "recover", "recover_healed", "uncertainty", "availability", "readings")
 COLUMNS = (
@@ -96,6 +96,6 @@ def row(run: Run, names: Names, figures: Iterable[Any]) -> list[Any]:
         run.impact,
         origin.approved_by,
         origin.schedule,
-        *map(shown, (run.state, run.verdict, run.ending, run.shown_trigger)),
+        *map(display_word, (run.state, run.verdict, run.ending, run.shown_trigger)),
         impact_words(run.verdict, run.impact, run.impact_basis) if run.impact else "",
     ]

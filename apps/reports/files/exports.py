@@ -102,7 +102,7 @@ def as_html(run: Run) -> str:
 def as_pdf(run: Run) -> bytes:
     """The summary, on at most three pages."""
     return pdf.first_pages(
-        "reports/summary.html", _pdf_summary.shortened(contents.context(run)), _pdf_summary.MAX_PAGES
+        "reports/summary.html", _pdf_summary.summary_context(contents.context(run)), _pdf_summary.MAX_PAGES
     )
 
 

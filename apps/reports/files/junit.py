@@ -12,7 +12,7 @@ from engine.judge.result import Result, with_reason
 from engine.judge.result_parts.journey_result import wrong_marks
 from engine.judge.users import key_figures
 from engine.records.verdict import Verdict
-from engine.runtime.crash import wording
+from engine.runtime.crash import log_wording_errors
 
 BROKEN, HELD = ("violated", "stuck"), ("held", "clean")
 
@@ -40,7 +40,7 @@ def as_xml(run: Run, result: Result) -> str:
     for row in rows:
         _case(suite, f"{result.target}.{result.name}", row)
     lines = [with_reason(result.headline, result.ending_reason), *map(str, result.causes)]
-    with wording("the key figures"):
+    with log_wording_errors("the key figures"):
         lines += [*wrong_marks(result.journeys), *key_figures(result)]
     xml.SubElement(suite, "system-out").text = _text("\n".join(lines))
     xml.indent(suites, " ")

@@ -22,6 +22,7 @@ class AlertRow(NamedTuple):
 
 
 def spans(alerting: Alerting, end: float) -> list[Span]:
+    """Returns the time in which each alert fired, as bars of the timeline's strip."""
     return [
         Span(
             DOWN if alert.expected and not alert_result.why_not_sent(alert) else PARTLY,
@@ -34,11 +35,12 @@ def spans(alerting: Alerting, end: float) -> list[Span]:
 
 
 def note(result: Result) -> str:
+    """Returns the few words beside the strip of alerts, such as `sent after 12 s`."""
     if result.alerting and result.alerting.sent_after is not None:
         return f"sent after {text.seconds(result.alerting.sent_after)}"
     alerts = result.alerting.alerts if result.alerting else ()
     if (
-        alert := alert_result.deciding(alerts, alert_result.injected_at(result))
+        alert := alert_result.deciding_alert(alerts, alert_result.injected_at(result))
     ) and alert_result.why_not_sent(alert):
         return "fired, not sent"
     if result.time_to_alert is not None:
@@ -52,10 +54,10 @@ def note(result: Result) -> str:
 
 
 def rows(result: Result) -> list[AlertRow]:
-    """The times count from the first injection."""
+    """Returns the rows of the table of alerts. Their times count from the first injection."""
     injected = alert_result.injected_at(result)
 
-    def after(at: float | None) -> str:
+    def time_since_injection(at: float | None) -> str:
         if at is None:
             return "Not seen"
         return text.seconds(at - injected) if at > injected else "Before the fault"
@@ -64,17 +66,17 @@ def rows(result: Result) -> list[AlertRow]:
         AlertRow(
             alert.name,
             _alerts.labels.line({name: value for name, value in alert.labels.items() if name != "alertname"}),
-            after(alert.fired_at),
-            after(alert.resolved_at),
+            time_since_injection(alert.fired_at),
+            time_since_injection(alert.resolved_at),
             "" if alert.expected else "Other labels",
-            text.capitalize(_delivery(alert, injected).removeprefix("was ")),
+            text.capitalize(_describe_delivery(alert, injected).removeprefix("was ")),
             alert_result.route(alert),
         )
         for alert in (result.alerting.alerts if result.alerting else ())
     ]
 
 
-def _delivery(alert: Alert, injected: float) -> str:
+def _describe_delivery(alert: Alert, injected: float) -> str:
     if alert.delivery_at is not None:
         after = alert.delivery_at - injected
         when = f"after {text.seconds(after)}" if after > 0 else "before the fault"

@@ -40,6 +40,7 @@ class CallMap(NamedTuple):
 
 
 def call_map(calls: Iterable[Call], path: Sequence[str], call: str = "") -> CallMap:
+    """Builds the map of these calls, with `path` highlighted and its last call marked as failed."""
     *passing, failed = pairwise(path)
     roles: dict[Call, Role] = dict.fromkeys(calls, "other")
     if len({name for pair in roles for name in pair}) > MAX_SERVICES:
@@ -58,7 +59,7 @@ def call_map(calls: Iterable[Call], path: Sequence[str], call: str = "") -> Call
 
 
 def call_map_of_run(result: Result, summary: Json) -> CallMap | None:
-    """Returns None unless users noticed a fault on the calls of one service to one other."""
+    """Returns the run's map if users noticed a fault on one service's calls to one other, or else None."""
     if not result.users or result.impact in ("", "unaffected") or result.traced_arrows:
         return None
     to = {row.fault: row.to for row in result.calls}

@@ -4,7 +4,7 @@ from engine.formats.json_object import Json
 
 
 def declared_calls(target: str, summary: Json) -> dict[str, list[str]]:
-    """The dependencies of each service. `summary` is the first event of the run."""
+    """Returns the dependencies of each service. `summary` is the first event of the run."""
     watched = summary.get("watched", ())
     calls = {each["name"]: each["depends_on"] for each in watched}
     calls[target] = [each["name"] for each in watched if each.get("called")]
@@ -12,7 +12,7 @@ def declared_calls(target: str, summary: Json) -> dict[str, list[str]]:
 
 
 def paths_to_callers(service: str, target: str, summary: Json) -> dict[str, list[str]]:
-    """The shortest path from `service` to itself and to each caller, the nearest first."""
+    """Returns the shortest path from `service` to itself and to each of its callers, the nearest first."""
     calls, paths = declared_calls(target, summary), {service: [service]}
     for name in (queue := [service]):
         for caller in calls:

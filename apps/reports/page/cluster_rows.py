@@ -45,7 +45,7 @@ class ClusterRows:
 def cluster_rows(
     result: Result, summary: Json, intervals: Sequence[Interval], end: float
 ) -> ClusterRows | None:
-    """`end` is that of the time axis. None for a single node, and for nodes without a leader or a workload."""
+    """Returns the timeline's rows for a cluster up to `end`, or None without several nodes and a leader or workload."""
     names, scale = summary.get("nodes", ()), Scale(end)
     if len(names) < 2 or not intervals:
         return None
@@ -60,9 +60,9 @@ def cluster_rows(
             periods = [*periods, *(period for period in workload.writable if name in period.nodes)]
         nodes.append(state_strip(name, node_note(result, name, roles[name]), periods, scale))
     return ClusterRows(
-        flows=list(_flows(result, workload, scale)),
+        flows=list(_write_and_read_strips(result, workload, scale)),
         nodes=nodes,
-        two_leaders=_bracket(result, timeline.two_leaders(result, now), scale),
+        two_leaders=_two_leaders_bracket(result, timeline.two_leaders(result, now), scale),
         dots=write_dots(workload.samples, scale),
         windows=scale.windows(result.faults, now),
         rollbacks=scale.rollbacks(result.faults, now),
@@ -72,20 +72,20 @@ def cluster_rows(
 
 
 def _measured_until(result: Result, intervals: Sequence[Interval]) -> float:
-    """Removing the test data may change the leader, so nothing counts once the analysis has begun."""
+    """Returns when the analysis began. Nothing counts after that, since cleaning up may change the leader."""
     last = max([intervals[-1]["t"] + intervals[-1]["width"], *(fault.injected_at for fault in result.faults)])
     return next((phase.start for phase in result.phases if phase.name == "judging"), last)
 
 
-def _flows(result: Result, workload: WorkloadTimeline, scale: Scale) -> Iterator[StateStrip]:
-    if writes := _shown(workload.writes, in_doubt=result.user_recovery.in_doubt):
+def _write_and_read_strips(result: Result, workload: WorkloadTimeline, scale: Scale) -> Iterator[StateStrip]:
+    if writes := _mark_doubtful_pauses(workload.writes, in_doubt=result.user_recovery.in_doubt):
         lost = result.operations and result.operations.lost
         note = f"{lost:,} lost" if lost else _pause_note(result, writes)
         yield state_strip("Writes" if workload.samples else "Operations", note, writes, scale)
-    if reads := _shown(workload.reads, in_doubt=bool(result.doubt)):
+    if reads := _mark_doubtful_pauses(workload.reads, in_doubt=bool(result.doubt)):
         if result.cluster and result.cluster.stale_for:
             note = f"up to {text.seconds(result.cluster.stale_for)} stale"
-        elif examples := _anomalies(result):
+        elif examples := _anomaly_periods(result):
             note, reads = "inconsistent", [*reads, *examples]
         elif result.outage_parts and result.has_application:
             return  # these reads go to the nodes directly, so they may work while users get errors
@@ -94,14 +94,14 @@ def _flows(result: Result, workload: WorkloadTimeline, scale: Scale) -> Iterator
         yield state_strip("Reads", note, reads, scale)
 
 
-def _shown(periods: Sequence[Period], *, in_doubt: bool) -> list[Period]:
-    """A pause that an overloaded host may explain is not shown as one of the service."""
+def _mark_doubtful_pauses(periods: Sequence[Period], *, in_doubt: bool) -> list[Period]:
+    """Turns pauses into `uncertain` periods if an overloaded host may explain them."""
     return [
         replace(one, state="uncertain") if in_doubt and one.state == "stopped" else one for one in periods
     ]
 
 
-def _anomalies(result: Result) -> list[Period]:
+def _anomaly_periods(result: Result) -> list[Period]:
     wrong = (check for check in result.checks if any(found["kind"] != "lost" for found in check.findings))
     times = (max(story.end, 0.0) for check in wrong for story in check.stories if story.kind != "lost")
     return [Period("inconsistent", at, at) for at in times]
@@ -121,7 +121,7 @@ def _pause_note(result: Result, periods: Sequence[Period]) -> str:
     return f"stopped for {text.seconds(longest)}" if longest else "no pause"
 
 
-def _bracket(result: Result, periods: Sequence[Period], scale: Scale) -> Bracket | None:
+def _two_leaders_bracket(result: Result, periods: Sequence[Period], scale: Scale) -> Bracket | None:
     """Marks each time with two leaders, and labels the longest."""
     if not periods:
         return None

@@ -11,7 +11,7 @@ from engine.formats import text
 from engine.formats.json_object import Json
 from engine.judge import users as _users
 from engine.judge.clusters import analysis
-from engine.judge.headline import details, missed, rank_of
+from engine.judge.headline import details, failed_judgements, rank_of
 from engine.judge.journey_outcomes import journey_words
 from engine.judge.result import Cause, Fault, Recovery, Result
 from engine.judge.result_parts.fault_result import join_parts
@@ -53,6 +53,7 @@ class Explanation:
 
 
 def explanation(result: Result, summary: Json, excerpt: Entry | None) -> Explanation:
+    """Builds the report's box on why the run passed, failed or has no verdict."""
     found = why(result)
     reasons = found.reasons if found else ()
     if not result.started:
@@ -60,14 +61,14 @@ def explanation(result: Result, summary: Json, excerpt: Entry | None) -> Explana
     elif result.verdict is Verdict.VIOLATED:
         heading, reason = "Why it failed", reasons[0] if reasons else result.headline
     elif result.ending != "finished":
-        rest = _after_early_end(result) if result.faults else details(result)
-        heading, reason = text.shown(result.ending), rest or "The run has no measurements of a fault"
+        rest = _describe_early_end(result) if result.faults else details(result)
+        heading, reason = text.display_word(result.ending), rest or "The run has no measurements of a fault"
     elif result.verdict is Verdict.UNKNOWN:
         heading, reason = "Missing evidence", reasons[0] if reasons else "This run does not count as passed"
     else:
-        heading, reason = "Why it passed", _passed(result)
+        heading, reason = "Why it passed", _why_passed(result)
     more = len(reasons[1:]) + found.more if found else 0
-    reason, chain = reason.removesuffix("."), _chain(result, summary)
+    reason, chain = reason.removesuffix("."), _chain_of_effects(result, summary)
     loss, scope = analysis.how_lost(result), " ".join(analysis.claims(result))
     explained = Explanation(
         heading,
@@ -75,21 +76,23 @@ def explanation(result: Result, summary: Json, excerpt: Entry | None) -> Explana
         more,
         chain,
         loss=loss,
-        anomaly=_anomaly(result),
+        anomaly=_example_anomaly(result),
         scope=scope,
-        recovery=f"Users recovered as soon as {back} was back." if (back := _users.back_with(result)) else "",
+        recovery=f"Users recovered as soon as {back} was back."
+        if (back := _users.service_back_with_users(result))
+        else "",
         is_stated=_is_stated(result, reason),
-        is_of_data=bool(_wrong_data(result)),
+        is_of_data=bool(_describe_wrong_data(result)),
         outlasts_fault=_outlasts_fault(result),
     )
-    is_of_alerts = any(each.name in alerts.JUDGEMENTS for each in missed(result)[:1])
+    is_of_alerts = any(each.name in alerts.JUDGEMENTS for each in failed_judgements(result)[:1])
     if is_of_alerts or explained.is_of_data:  # the errors of requests don't explain that
         return explained
     excerpt = excerpt if result.impact != "unaffected" else None
-    return replace(explained, error=_error(result), excerpt=excerpt)
+    return replace(explained, error=_main_error(result), excerpt=excerpt)
 
 
-def _after_early_end(result: Result) -> str:
+def _describe_early_end(result: Result) -> str:
     figures = "The figures cover only the time until the run stopped"
     if any(fault.state != "clean" for fault in result.faults):
         return figures
@@ -97,7 +100,8 @@ def _after_early_end(result: Result) -> str:
 
 
 def _is_stated(result: Result, reason: str) -> bool:
-    rank = next(map(rank_of, missed(result)), "")
+    """Returns whether the headline or a tile already gives this reason."""
+    rank = next(map(rank_of, failed_judgements(result)), "")
     if rank == _users.RECOVER and result.user_recovery.in_doubt and not result.user_recovery.at_least:
         return False  # earlier releases stored the certain part only in the reason
     return reason == result.headline or rank in ON_TILES
@@ -109,13 +113,13 @@ def _outlasts_fault(result: Result) -> bool:
     return any(outage.end is None or outage.end > min(ends) + SAME_MOMENT for outage in outages if ends)
 
 
-def _anomaly(result: Result) -> Story | None:
-    """One that failed the run comes first. A lost write needs no example."""
+def _example_anomaly(result: Result) -> Story | None:
+    """Returns one consistency anomaly, preferring one that failed the run. A lost write needs no example."""
     checks = sorted(result.checks, key=lambda check: not check.counted)
     return next((story for check in checks for story in check.stories if story.kind != "lost"), None)
 
 
-def _passed(result: Result) -> str:
+def _why_passed(result: Result) -> str:
     met = "".join(f"{each.headline}. " for each in result.expectations if each.name in alerts.JUDGEMENTS)
     met += "No read was stale. " if _users.has_no_stale_read(result) else ""
     if result.is_about_cluster and result.cluster and result.cluster.pause:
@@ -129,7 +133,7 @@ def _passed(result: Result) -> str:
     return f"{met}All limits were met"
 
 
-def _failover(result: Result) -> list[str]:
+def _describe_failover(result: Result) -> list[str]:
     """Names the last leader. If that node had lost the role before, the node in between comes first."""
     changes = [change for change in result.leader_changes if change.to and change.to != change.from_]
     if not changes:
@@ -147,15 +151,16 @@ def _is_without_effect(result: Result) -> bool:
     return is_unproven and is_harmless and all(fault.untested or not fault.effect for fault in result.faults)
 
 
-def _chain(result: Result, summary: Json) -> list[str]:
+def _chain_of_effects(result: Result, summary: Json) -> list[str]:
+    """Returns the steps from the fault to its effect on users or data, each as a phrase."""
     if not result.faults or _is_without_effect(result):
         return []
     blamed = [fault for fault in result.faults if result.users and fault.id in result.users.faults]
     faults = list(dict.fromkeys(fault.summary or fault.line for fault in blamed or result.faults))
     rest = [text.count(len(faults) - MAX_FAULTS, "other fault")] if len(faults) > MAX_FAULTS else []
     chain = [text.join([*faults[:MAX_FAULTS], *rest])]
-    failover = _failover(result)
-    if wrong := _wrong_data(result):
+    failover = _describe_failover(result)
+    if wrong := _describe_wrong_data(result):
         exits = log_patterns.rows_of(result.measurements, "exits")
         restarted = {row["node"] for row in exits if row.get("back_at") and not row.get("worker")} - {""}
         restart = [f"{text.join(sorted(restarted))} restarted"] if restarted else []
@@ -167,7 +172,12 @@ def _chain(result: Result, summary: Json) -> list[str]:
     late = journey_words.latest(result.journeys)
     if result.impact not in ("", "unaffected") and result.impact_basis != _users.LATE_WORK:
         callers = _callers(result, summary, (blamed or result.faults)[0])
-        return [*chain, *callers, _how(result), *([text.uncapitalize(late.sentence)] if late else [])]
+        return [
+            *chain,
+            *callers,
+            _describe_user_impact(result),
+            *([text.uncapitalize(late.sentence)] if late else []),
+        ]
     hit = {fault.service for fault in result.faults}
     chain += failover
     if result.stopped:
@@ -186,8 +196,8 @@ def _chain(result: Result, summary: Json) -> list[str]:
     return [*chain, "the requests of users still succeeded"] if result.impact else chain
 
 
-def _how(result: Result) -> str:
-    """The last link of the chain, for users who were affected."""
+def _describe_user_impact(result: Result) -> str:
+    """Returns how users were affected, as the last step of the chain of effects."""
     users = result.users
     if result.impact == "slower":
         return "users waited longer"
@@ -195,11 +205,15 @@ def _how(result: Result) -> str:
         return "health checks failed"
     if not users or not users.timed_out:
         return "users got errors"
-    return f"users got errors or {_users.waited(users)}" if users.errors else f"users {_users.waited(users)}"
+    return (
+        f"users got errors or {_users.timeout_phrase(users)}"
+        if users.errors
+        else f"users {_users.timeout_phrase(users)}"
+    )
 
 
 def _failed_checks(result: Result, failed: list[Recovery]) -> str:
-    """`health checks of nginx failed for 319 ms after the fault`."""
+    """Returns a phrase such as `health checks of nginx failed for 319 ms after the fault`."""
     outages = [outage for own in failed for outage in own.outages]
     words = f"health checks of {text.join([own.service or result.target for own in failed])} failed"
     if outages and all(outage.end is not None for outage in outages):
@@ -210,8 +224,8 @@ def _failed_checks(result: Result, failed: list[Recovery]) -> str:
     return f"{words} after the fault" if is_late else words
 
 
-def _wrong_data(result: Result) -> str:
-    """What happened to the data, if that failed the run."""
+def _describe_wrong_data(result: Result) -> str:
+    """Returns what happened to the data if that failed the run, or else ""."""
     if result.verdict is not Verdict.VIOLATED:
         return ""
     effects = (effect for journey in result.journeys for effect in journey.effects)
@@ -233,14 +247,14 @@ def _wrong_data(result: Result) -> str:
 
 
 def _callers(result: Result, summary: Json, fault: Fault) -> list[str]:
-    """The services between the fault and users. A fault on outgoing calls reaches its own service first."""
+    """Returns the services between the fault and users. A fault on outgoing calls hits its own service first."""
     paths = paths_to_callers(fault.service or result.target, result.target, summary)
     path = paths.get(result.user_recovery.service or result.target, [])
     return path if any(row.fault == fault.id for row in result.calls) else path[1:]
 
 
-def _error(result: Result) -> Cause | None:
-    """The one that users got, or else the earliest. Errors that explain neither impact nor verdict are left out."""
+def _main_error(result: Result) -> Cause | None:
+    """Returns the error that users got, or else the earliest. It is None if no error explains the result."""
     if result.verdict is Verdict.HELD and result.impact in ("unaffected", "slower"):
         return None
     if result.users and result.users.timed_out and not result.users.errors:

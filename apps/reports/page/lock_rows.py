@@ -16,7 +16,7 @@ STATES = {
 
 
 def lock_rows(locks: Locks, scale: Scale) -> list[StateStrip]:
-    """Of many clients, those with an overlap or an ended lease are shown."""
+    """Returns a strip for each client of the lock. Of many, those with an overlap or an ended lease stay."""
     by_client: dict[int, list[Period]] = {}
     for one in locks.periods:
         if one.start < scale.end:

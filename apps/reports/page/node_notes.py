@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from apps.reports.page.tracks import ended
+from apps.reports.page.tracks import fault_end_time
 from engine.formats import text
 from engine.judge.result import Result
 from engine.judge.result_parts.cluster_result import Replica
@@ -14,11 +14,11 @@ UNCOMPARED = {"behind": "still catching up", "unread": "data not read"}
 
 
 def node_note(result: Result, node: str, roles: Sequence[Period]) -> str:
-    """The worst news comes first. During the run, it is the node's present role."""
+    """Returns the worst news about the node in a few words, or during the run its present role."""
     if not result.ending:
         return roles[-1].state
     replicas = result.cluster.replicas if result.cluster else ()
-    if data := next((_of_data(replica) for replica in replicas if replica.node == node), ""):
+    if data := next((_data_note(replica) for replica in replicas if replica.node == node), ""):
         return data
     caught_up = {each.node: each.at for each in result.catch_ups}
     if node in caught_up and caught_up[node] is None:
@@ -29,17 +29,17 @@ def node_note(result: Result, node: str, roles: Sequence[Period]) -> str:
     had_time = result.ending == "finished"
     if had_time and checks and not checks.in_doubt and checks.time_to_recover_from_injected is None:
         return recovery_note(checks)
-    return _elected(result, node, roles) or _rejoined(result, node, roles)
+    return _election_note(result, node, roles) or _rejoin_note(result, node, roles)
 
 
-def _of_data(replica: Replica) -> str:
+def _data_note(replica: Replica) -> str:
     if replica.state != "differs":
         return UNCOMPARED.get(replica.state, "")
     return f"lacks {text.count(replica.missing, 'write')}" if replica.missing else "data differs"
 
 
-def _elected(result: Result, node: str, roles: Sequence[Period]) -> str:
-    """Counts from the injection before it. A leader that only comes back was not elected."""
+def _election_note(result: Result, node: str, roles: Sequence[Period]) -> str:
+    """Says how long after the injection the node was elected. A leader that only comes back was not."""
     successors = {change.to for change in result.leader_changes}
     elections = [role.start for role in roles[1:] if role.state == "leader" and node in successors]
     if len(elections) != 1:
@@ -48,9 +48,11 @@ def _elected(result: Result, node: str, roles: Sequence[Period]) -> str:
     return f"elected after {text.seconds(elections[0] - max(injections))}" if injections else "elected"
 
 
-def _rejoined(result: Result, node: str, roles: Sequence[Period]) -> str:
-    """Counts from the end of the last fault on the node, if the node was not back by then."""
-    ends = [ended(fault) or 0.0 for fault in result.faults if node in fault.nodes and not fault.service]
+def _rejoin_note(result: Result, node: str, roles: Sequence[Period]) -> str:
+    """Says how long after its last fault the node rejoined, or "" if it was back by then."""
+    ends = [
+        fault_end_time(fault) or 0.0 for fault in result.faults if node in fault.nodes and not fault.service
+    ]
     if not (over := max(ends, default=0.0)):
         return ""
     following = min((f.injected_at for f in result.faults if f.injected_at > over), default=roles[-1].end)

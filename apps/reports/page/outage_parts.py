@@ -22,21 +22,21 @@ class PartsRow(NamedTuple):
 
 
 def parts_row(outage: OutageParts | None, scale: Scale) -> PartsRow | None:
-    """Returns None unless the outage has several parts."""
+    """Returns the row that splits an outage into failover, routing and application, or None for one part."""
     if outage is None or len(outage.seconds) < 2:
         return None
     periods, parts, start = [], [], outage.start
     for name, took in outage.seconds.items():
         periods += [Period(name, start, start + took)] if took else []
         is_open = not outage.is_over and took > 0 and name != FAILOVER and start + took >= outage.end
-        until = "until the end of the run" if is_open else _until(name, outage)
+        until = "until the end of the run" if is_open else _describe_end_of_part(name, outage)
         parts.append(Part(name, LOOKS[name].style, text.seconds(took) if took else "0 s", until))
         start += took
     note = "uncertain" if outage.in_doubt else text.seconds(outage.total)
     return PartsRow(state_strip("Outage", note, periods, scale), parts)
 
 
-def _until(name: str, outage: OutageParts) -> str:
+def _describe_end_of_part(name: str, outage: OutageParts) -> str:
     through = f" through {outage.address}" if outage.address else ""
     routed = f"until all new connections{through} could write"
     if outage.failed_again >= NOTICEABLE:

@@ -13,8 +13,8 @@ from engine.run.live_figures.live_calls import AVERAGED
 from engine.runtime.clock import NS
 
 
-def of_calling_journeys(intervals: Iterable[Interval], result: Result) -> Iterator[Interval]:
-    """The same intervals. Their `per_pass` leaves out the journeys that were seen not to call a destination."""
+def rescale_calls_per_pass(intervals: Iterable[Interval], result: Result) -> Iterator[Interval]:
+    """Yields the intervals with `per_pass` counted only over the journeys that call each destination."""
     counted = [(calls.to, own) for calls in result.calls for own in calls.journeys]
     callers = {(to, own.journey) for to, own in counted if own.calls or own.usual}
     called = {to for to, _ in callers}

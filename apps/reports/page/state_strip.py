@@ -62,14 +62,18 @@ class StateStrip(NamedTuple):
     bars: list[Bar]
 
 
-def _in_run(period: Period) -> str:
+def _format_run_times(period: Period) -> str:
     return f"{period.start:.1f} to {period.end:.1f} s"
 
 
 def state_strip(
-    name: str, note: str, periods: Sequence[Period], scale: Scale, when: Callable[[Period], str] = _in_run
+    name: str,
+    note: str,
+    periods: Sequence[Period],
+    scale: Scale,
+    when: Callable[[Period], str] = _format_run_times,
 ) -> StateStrip:
-    """`when` gives the time of a period for its tooltip."""
+    """Builds a strip with a labeled bar for each period. `when` formats a period's time for its tooltip."""
     paths = [
         (
             look.style,
@@ -78,20 +82,20 @@ def state_strip(
         for state, look in LOOKS.items()
     ]
     longest = sorted(periods, key=lambda one: one.start - one.end)[:MAX_BARS]
-    bars = [_bar(one, periods, scale, when(one)) for one in sorted(longest, key=lambda one: one.start)]
+    bars = [_build_bar(one, periods, scale, when(one)) for one in sorted(longest, key=lambda one: one.start)]
     return StateStrip(name, note, [(style, path) for style, path in paths if path], bars)
 
 
-def _bar(period: Period, others: Sequence[Period], scale: Scale, when: str) -> Bar:
+def _build_bar(period: Period, others: Sequence[Period], scale: Scale, when: str) -> Bar:
     look = LOOKS[period.state]
     words = [*(one.format(text.join(period.nodes)) for one in look.with_nodes if period.nodes), period.state]
     above = list(LOOKS)[list(LOOKS).index(period.state) + 1 :]
     covered_from = (other.start for other in others if other.state in above and other.end > period.start)
     free = (min([period.end, *covered_from]) - period.start) / scale.end
 
-    def fitting(pixels: int) -> str:
+    def longest_fitting_words(pixels: int) -> str:
         return next((one for one in words if len(one) * LETTER + PADDING <= free * pixels), "")
 
     title = f"{text.capitalize(words[0])}: {when}"
     x, width = scale.percent(period.start), scale.percent(period.end - period.start)
-    return Bar(look.style, x, width, title, fitting(WIDE), fitting(NARROW))
+    return Bar(look.style, x, width, title, longest_fitting_words(WIDE), longest_fitting_words(NARROW))

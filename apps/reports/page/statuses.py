@@ -18,14 +18,19 @@ class Span(NamedTuple):
     end: float
 
 
-def of_probes(intervals: Sequence[Interval], probes: Iterable[str], injected_at: float) -> list[Span]:
-    """Probes that disagree make their service partly up. `injected_at` is the time of the first fault."""
-    each = zip(*(_of_probe(intervals, probe, injected_at) for probe in probes), strict=True)
+def spans_of_probes(intervals: Sequence[Interval], probes: Iterable[str], injected_at: float) -> list[Span]:
+    """Returns a service's status over time. It is partly up while its probes disagree.
+
+    `injected_at` is the time of the first fault.
+    """
+    each = zip(*(_statuses_of_probe(intervals, probe, injected_at) for probe in probes), strict=True)
     known = (set(statuses) - {""} for statuses in each)
-    return _spans(intervals, (PARTLY if len(statuses) > 1 else "".join(statuses) for statuses in known))
+    return _merge_into_spans(
+        intervals, (PARTLY if len(statuses) > 1 else "".join(statuses) for statuses in known)
+    )
 
 
-def of_node(intervals: Sequence[Interval], node: str) -> list[Span]:
+def spans_of_node(intervals: Sequence[Interval], node: str) -> list[Span]:
     def status(interval: Interval) -> str:
         checks = interval.get("nodes", {}).get(node)
         if not checks or not checks["total"]:
@@ -35,11 +40,11 @@ def of_node(intervals: Sequence[Interval], node: str) -> list[Span]:
             return UP
         return PARTLY if answered else DOWN
 
-    return _spans(intervals, map(status, intervals))
+    return _merge_into_spans(intervals, map(status, intervals))
 
 
-def _of_probe(intervals: Sequence[Interval], probe: str, injected_at: float) -> Iterator[str]:
-    """An outage lasts until the first good response arrives, which may be long after its request was sent."""
+def _statuses_of_probe(intervals: Sequence[Interval], probe: str, injected_at: float) -> Iterator[str]:
+    """Yields the probe's status in each interval. An outage lasts until the first good response arrives."""
     before = (each["probes"].get(probe) for each in intervals if each["t"] + each["width"] <= injected_at)
     usual = [checks["p50"] for checks in before if checks and checks["p50"] is not None][:MAX_USUAL]
     slow, down_until = slow_above(median_high(usual)) if usual else inf, 0.0
@@ -59,7 +64,7 @@ def _of_probe(intervals: Sequence[Interval], probe: str, injected_at: float) -> 
             yield UP
 
 
-def _spans(intervals: Sequence[Interval], statuses: Iterable[str]) -> list[Span]:
+def _merge_into_spans(intervals: Sequence[Interval], statuses: Iterable[str]) -> list[Span]:
     spans: list[Span] = []
     for interval, status in zip(intervals, statuses, strict=False):
         start, width = interval["t"], interval["width"]

@@ -13,8 +13,8 @@ from apps.reports.page.lock_rows import lock_rows
 from apps.reports.page.outage_parts import PartsRow, parts_row
 from apps.reports.page.state_strip import StateStrip
 from apps.reports.page.statuses import DOWN, PARTLY, UP, Span
-from apps.reports.page.tracks import Scale, ended
-from apps.reports.traces import Point, step_path, thinned
+from apps.reports.page.tracks import Scale, fault_end_time
+from apps.reports.traces import Point, downsample, step_path
 from engine.formats import text
 from engine.formats.json_object import Json
 from engine.judge.journey_outcomes import journey_words
@@ -79,7 +79,7 @@ class Timeline:
 
 
 def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Timeline | None:
-    """`summary` is the first event of the run. None where nothing was measured."""
+    """Builds the run's timeline, or returns None if nothing was measured. `summary` is its first event."""
     if not intervals:
         return None
     last = intervals[-1]["t"] + intervals[-1]["width"]
@@ -93,13 +93,13 @@ def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Ti
             )
             for status, bar in BARS.items()
         }
-        return Strip(row.kind, row.name, _note(row, result), paths)
+        return Strip(row.kind, row.name, _row_note(row, result), paths)
 
     users = result.users.probes if result.users else tuple(intervals[0]["probes"])
     users = () if result.impact_basis in UNMEASURED or result.is_about_cluster else users
-    rows = [row for row in _rows(result, summary, intervals, users) if row.spans]
+    rows = [row for row in _status_rows(result, summary, intervals, users) if row.spans]
     if cluster and cluster.nodes:
-        rows = _beside_roles(rows, result)
+        rows = _rows_beside_roles(rows, result)
     if result.outage_parts and result.has_application:
         rows = [row for row in rows if row.kind != "service" or row.name not in _store_and_proxies(summary)]
     if result.alerting:
@@ -115,7 +115,7 @@ def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Ti
         end=end,
         strips=list(map(strip, rows)),
         cluster=cluster,
-        labels=list(_labels(join_parts(result.faults), end)),
+        labels=list(_fault_labels(join_parts(result.faults), end)),
         windows=scale.windows(join_parts(result.faults), end),
         rollbacks=scale.rollbacks(join_parts(result.faults), end),
         recovered="" if recovered_at is None or recovered_at > end else f"M{scale.x(recovered_at)} 0v30",
@@ -143,8 +143,11 @@ def _delay_line(result: Result, scale: Scale) -> Line | None:
     return Line(_line_path(points, scale, top), f"{top:g} s")
 
 
-def _beside_roles(rows: list[Row], result: Result) -> list[Row]:
-    """Roles replace the target's nodes. A cluster on its own shows its health checks only if they may explain a verdict."""
+def _rows_beside_roles(rows: list[Row], result: Result) -> list[Row]:
+    """Removes the target's node rows, which the roles replace.
+
+    A cluster on its own keeps its health checks only if they may explain the verdict.
+    """
     rows = [row for row in rows if row.kind != "node" or row.service]
     has_lost_writes = result.operations and result.operations.lost
     may_explain = result.recovery.broken and result.verdict is Verdict.VIOLATED and not has_lost_writes
@@ -163,16 +166,17 @@ def _store_and_proxies(summary: Json) -> set[str]:
     }
 
 
-def _services(result: Result, summary: Json) -> list[str]:
-    """The callers of the target with the most distant first, the target as "", and then the others."""
+def _services_in_order(result: Result, summary: Json) -> list[str]:
+    """Returns the target's callers with the most distant first, the target as "", and then the others."""
     callers = list(paths_to_callers(result.target, result.target, summary))[:0:-1]
     watched = [service["name"] for service in summary.get("watched", ())]
     return list(dict.fromkeys([*callers, "", *watched, *(own.service for own in result.services)]))
 
 
-def _rows(
+def _status_rows(
     result: Result, summary: Json, intervals: Sequence[Interval], users: Sequence[str]
 ) -> Iterator[Row]:
+    """Yields the timeline's rows: users, and then each service with its nodes."""
     injected_at = min((fault.injected_at for fault in result.faults), default=inf)
     end = intervals[-1]["t"] + intervals[-1]["width"]
     if users and _are_clients(result):
@@ -182,13 +186,13 @@ def _rows(
             *(Span(status, o.start, o.end or end) for o in result.user_recovery.outages),
         ]
     else:
-        spans = statuses.of_probes(intervals, users, injected_at)
+        spans = statuses.spans_of_probes(intervals, users, injected_at)
     late = [Span(PARTLY, each.start, min(each.end, end)) for each in result.backlogs if each.start < end]
     yield Row("users", "Users", [*spans, *late] if spans else [], result.user_recovery)
-    for service in _services(result, summary):
+    for service in _services_in_order(result, summary):
         own = [p for p in result.probes or result.services or [result.recovery] if p.service == service]
         checks = [probe for probe in own if not probe.journey]
-        spans = statuses.of_probes(intervals, [probe.probe for probe in checks], injected_at)
+        spans = statuses.spans_of_probes(intervals, [probe.probe for probe in checks], injected_at)
         worst = max(checks, key=severity, default=None)
         yield Row("service", service or result.target, spans, worst)
         nodes = {node.node: node for node in result.nodes if node.service == service and node.node}
@@ -199,7 +203,7 @@ def _rows(
                 continue  # its strip would repeat that of the service
         else:
             names = summary.get("nodes", ())
-            checked = {name: statuses.of_node(intervals, name) for name in names if len(names) > 1}
+            checked = {name: statuses.spans_of_node(intervals, name) for name in names if len(names) > 1}
         is_only_slow = not (worst and worst.broken) and result.impact == "slower"
         if is_only_slow and not any(node.outages for node in nodes.values()):
             continue  # the strip of a node knows no latency, and would call a slow node up
@@ -218,7 +222,8 @@ def _has_same_outages(node: Recovery, service: Recovery) -> bool:
     )
 
 
-def _note(row: Row, result: Result) -> str:
+def _row_note(row: Row, result: Result) -> str:
+    """Returns the few words beside a row, which sum up how it fared."""
     if row.kind == "alerts":
         return alerts.note(result)
     if row.kind == "users" and (note := _note_on_work(result)):
@@ -237,7 +242,7 @@ def _note(row: Row, result: Result) -> str:
         label = (
             impact_label(result.impact, result.impact_basis)
             if result.impact_basis
-            else text.shown(result.impact)
+            else text.display_word(result.impact)
         )
         return result.slower_for or label.lower()
     if any(_share_not_up(row.spans, fault) >= MOSTLY for fault in result.faults):
@@ -275,7 +280,7 @@ def _latency(intervals: Sequence[Interval], users: Sequence[str]) -> tuple[Point
         values = (value for checks in own for value in (checks["p99"], checks.get("failed_after")))
         return max(filter(None, values), default=None)
 
-    return thinned(intervals, slowest, max)
+    return downsample(intervals, slowest, max)
 
 
 def _are_clients(result: Result) -> bool:
@@ -284,16 +289,18 @@ def _are_clients(result: Result) -> bool:
 
 
 def _latency_of_clients(intervals: Sequence[Interval]) -> tuple[Point, ...]:
-    return thinned(intervals, lambda interval: ops["p99"] if (ops := interval.get("ops")) else None, max)
+    return downsample(intervals, lambda interval: ops["p99"] if (ops := interval.get("ops")) else None, max)
 
 
-def _labels(faults: Sequence[Fault], end: float) -> Iterator[Label]:
-    """A repeated fault is labeled at its first injection."""
+def _fault_labels(faults: Sequence[Fault], end: float) -> Iterator[Label]:
+    """Yields a label for each fault. A repeated fault is labeled at its first injection."""
     steps: dict[str, list[Fault]] = {}
     for fault in faults:
         steps.setdefault(fault.id.partition(".")[0], []).append(fault)
     for first, *others in steps.values():
-        lasted = text.seconds(over - first.injected_at) if (over := ended(first)) else "not rolled back"
+        lasted = (
+            text.seconds(over - first.injected_at) if (over := fault_end_time(first)) else "not rolled back"
+        )
         how_long = f"{len(others) + 1} times" if others else lasted
         yield Label(axis.percent(first.injected_at / end * 100), f"{first.summary or first.line}, {how_long}")
 

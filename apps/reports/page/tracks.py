@@ -25,12 +25,12 @@ class Scale(NamedTuple):
         return f"M{self.x(start)} {top}h{max(self.x(stop - start), 1)}v{height}H{self.x(start)}z"
 
     def windows(self, faults: Sequence[Fault], now: float) -> str:
-        return "".join(self.box(fault.injected_at, ended(fault) or now, *WINDOW) for fault in faults)
+        return "".join(self.box(fault.injected_at, fault_end_time(fault) or now, *WINDOW) for fault in faults)
 
     def rollbacks(self, faults: Sequence[Fault], now: float) -> str:
         return "".join(self.box(f.healing_at, f.healed_at or now, *WINDOW) for f in faults if f.healing_at)
 
 
-def ended(fault: Fault) -> float | None:
-    """When it really ended, or else when its rollback began. None where that rollback failed."""
+def fault_end_time(fault: Fault) -> float | None:
+    """Returns when the fault really ended, or else when its rollback began. It is None if that failed."""
     return fault.healed_at and (fault.ended_at or fault.healing_at or fault.healed_at)

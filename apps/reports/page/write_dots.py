@@ -35,6 +35,7 @@ class Dots(NamedTuple):
 
 
 def write_dots(samples: Sequence[WriteSample], scale: Scale) -> Dots | None:
+    """Returns a mark for each sampled write, placed by its time and latency, or None without samples."""
     latencies = [max(latency, FASTEST) for sample in samples for latency in sample.latency]
     if not latencies:
         return None

@@ -15,7 +15,7 @@ from django.utils.html import format_html
 from django.utils.safestring import SafeString, mark_safe
 
 from engine.formats import text
-from engine.formats.text import WORDS, expectation, shown
+from engine.formats.text import WORDS, display_word, expectation
 from engine.inspection import catalogue
 from engine.judge.fault_effects.traffic import in_words
 from engine.judge.result import Fault, Result
@@ -24,7 +24,7 @@ from engine.parameters import Parameter
 from engine.records.verdict import Finding, Judgement, Verdict
 
 register = template.Library()
-register.filter("shown", shown)
+register.filter("shown", display_word)
 NOTHING = "–"
 MISSING = (None, "")  # a template has "" for a key that a result does not have
 
@@ -173,7 +173,7 @@ def by_reason(cannot: Mapping[str, str]) -> list[tuple[str, list[str]]]:
 
 @register.filter
 def default_of(parameter: Parameter) -> str:
-    return catalogue.shown(parameter)
+    return catalogue.format_default(parameter)
 
 
 @register.filter

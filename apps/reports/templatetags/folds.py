@@ -10,7 +10,7 @@ register = template.Library()
 def fold(
     context: template.Context, content: str, title: str, hint: str = "", unfolded: object = False
 ) -> str:
-    """Exports and shared links show the content without a fold. A fold without content is left out."""
+    """Wraps the content in a collapsible section, except in exports and shared links or if it is empty."""
     if context.get("paper") or not content.strip():
         return content
     return format_html(

@@ -46,7 +46,7 @@ def cluster_label(run: Run) -> str:
         return ""
     version = next(iter((result.get("versions") or {}).get("target", {}).values()), "")
     named = re.match(r"(\D+) \d", version)
-    product = named[1] if named else kinds.of(service["kind"]).label or service["kind"]
+    product = named[1] if named else kinds.facts_of(service["kind"]).label or service["kind"]
     return f"{product}, {nodes} nodes"
 
 

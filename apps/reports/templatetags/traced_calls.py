@@ -61,7 +61,7 @@ class Card(NamedTuple):
 
 @register.simple_tag
 def call_cards(calls: Iterable[traced_calls.TracedCall], links: Links | None = None) -> list[Card]:
-    """One for each journey, then one for background calls."""
+    """Returns a card with the calls of each journey, and then one for background calls."""
     journeys: dict[str, list[traced_calls.TracedCall]] = {}
     for call in sorted((call for call in calls if call.results), key=lambda call: not call.journey):
         journeys.setdefault(call.journey, []).append(call)
@@ -74,8 +74,8 @@ def call_links(findings: Iterable[Finding], url: str) -> Links:
 
 
 def cells_of(finding: Finding) -> list[tuple[str, str]]:
-    """Its keys in `Links`. The dependency is empty where one finding covers the calls to all."""
-    dependency = finding.dependency if "dependency" in rules.named(finding.kind).identity else ""
+    """Returns the finding's keys in `Links`. The dependency is empty if it covers the calls to all."""
+    dependency = finding.dependency if "dependency" in rules.get_rule(finding.kind).identity else ""
     return [(dependency, entry) for entry in finding.shown_by]
 
 
@@ -103,7 +103,7 @@ def _card(journey: str, calls: Sequence[traced_calls.TracedCall], links: Links) 
 
 
 def _summary(calls: Sequence[traced_calls.TracedCall]) -> str:
-    """`6 calls from shop in 97 ms · 16 of 24 faults tried`."""
+    """Returns a line such as `6 calls from shop in 97 ms · 16 of 24 faults tried`."""
     results = [result for call in calls for result in call.results]
     tried = sum(result.level != traced_calls.UNTESTED for result in results)
     callers = text.join(list(dict.fromkeys(call.service for call in calls)))

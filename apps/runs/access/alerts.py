@@ -67,7 +67,7 @@ class HiddenAlerts:
 
 
 def _without_identity(alert: Json) -> Json:
-    """Keeps the times and the fixed words."""
+    """Returns the alert with only its times and fixed words, and no name or labels."""
     kept = {
         key: item
         for key, item in alert.items()

@@ -26,9 +26,10 @@ def rows_without(rows: Iterable[Json], hidden: Collection[str]) -> list[Json]:
 in_text = without_call_names
 
 
-def in_headlines(value: Any, key: str = "") -> Any:
+def remove_from_headlines(value: Any, key: str = "") -> Any:
+    """Returns the JSON value without the names of calls in its headlines and details."""
     if isinstance(value, dict):
-        return {name: in_headlines(item, name) for name, item in value.items()}
+        return {name: remove_from_headlines(item, name) for name, item in value.items()}
     if isinstance(value, list):
-        return [in_headlines(item) for item in value]
+        return [remove_from_headlines(item) for item in value]
     return in_text(value) if key in HEADLINES and isinstance(value, str) else value

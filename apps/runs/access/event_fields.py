@@ -108,8 +108,11 @@ TABLE: Table = {
 }
 
 
-def listed(reader: Reader, kind: str, data: Json) -> Json:
-    """An event of an unlisted kind keeps its number and its time, since browsers wait for each number."""
+def keep_listed_fields(reader: Reader, kind: str, data: Json) -> Json:
+    """Returns the event's data with only the fields that the reader may see, or {} for an unlisted kind.
+
+    Such an event keeps its number and its time, since browsers wait for each number.
+    """
     if kind not in TABLE[events.Kinds].anyone:
         return {}
     shown: Json = reader.read(KINDS[kind], data)

@@ -13,7 +13,7 @@ from engine.undo.recorded_fault import STEP_IN
 
 
 class Place(NamedTuple):
-    """As the present reader may see it. The functions convert a sentence about the fault, and a node's name."""
+    """A fault's service as the reader may see it. The functions redact a sentence and a node's name."""
 
     service: str
     sentence: Callable[[str], str]
@@ -21,7 +21,7 @@ class Place(NamedTuple):
 
 
 def other_service(version: ExperimentVersion, step: str) -> Target | None:
-    """Returns the service that this step of an undo record hits; None for the run's target."""
+    """Returns the service that this step of an undo record hits, or None for the run's target."""
     with everything():
         if not version.fault_names:
             return None
@@ -31,7 +31,8 @@ def other_service(version: ExperimentVersion, step: str) -> Target | None:
     return row.target if row else None
 
 
-def beside_target(service: Target, involved: list[Involved]) -> Place:
+def visible_place(service: Target, involved: list[Involved]) -> Place:
+    """Returns how the reader may see a fault on another service than the run's target."""
     if hidden.is_hidden(service.pk, service.team_id):
         return Place(hidden.neutral(service.pk), lambda text: text and LEFT_OUT, lambda node: "")
     own_first = sorted(involved, key=lambda one: one["key"] != service.pk)

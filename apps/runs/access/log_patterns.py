@@ -20,19 +20,19 @@ MAX_PATTERNS = 200  # on the page
 LEVELS = ("error", "warning")  # the worst first
 
 
-def following(run: Run, offset: int = 0) -> Json:
-    """What the present reader may see after byte `offset`. Raises Unreachable if the run's host does not answer.
+def patterns_after(run: Run, offset: int = 0) -> Json:
+    """Returns the visible log patterns after byte `offset`. Raises Unreachable if the run's host is silent.
 
     An answer that is `final` replaces all earlier ones.
     """
     part: Json = {"rows": [], "offset": offset, "more": False}
     if run.done:
         part["rows"] = rows_of((run.result or {}).get("measurements", {}), "logs")
-    elif run.phase and (zero := _zero(run)) is not None:  # a run with a phase knows its services
+    elif run.phase and (zero := _baseline_start(run)) is not None:  # a run with a phase knows its services
         part = sites.ask(run.site, read, run.pk, offset, zero)
         part["rows"] = run.veil.result({"measurements": {"logs": part["rows"]}})["measurements"]["logs"]
     rows = part.pop("rows")
-    patterns = sorted(merged(rows), key=rank)
+    patterns = sorted(merge_patterns(rows), key=rank)
     return part | {
         "final": run.done,
         "limit": MAX_PATTERNS,
@@ -44,15 +44,15 @@ def following(run: Run, offset: int = 0) -> Json:
     }
 
 
-def _zero(run: Run) -> int | None:
-    """The start of the baseline on the monotonic clock of the run's host."""
+def _baseline_start(run: Run) -> int | None:
+    """Returns the start of the baseline on the monotonic clock of the run's host."""
     phases = run.events.filter(kind="phase").values_list("data", flat=True)
     return next((phase["ns"] for phase in phases if "ns" in phase), None)
 
 
 @shared_task(name="runs.logs")  # type: ignore[untyped-decorator]  # Celery has no types
 def read(run_id: int, offset: int, zero: int) -> Json:
-    """The complete entries after byte `offset`, as rows like those of the result."""
+    """Returns the complete log entries after byte `offset`, as rows like those of the result."""
     data = b""
     path = Run(pk=int(run_id)).directory / collectors.file_name("logs")
     with suppress(FileNotFoundError), path.open("rb") as file:
@@ -65,7 +65,7 @@ def read(run_id: int, offset: int, zero: int) -> Json:
             at = max((entry["time"] - zero) / 1e9, 0.0)
             rows.append({**entry["data"], "service": entry["service"], "node": entry["node"], "at": at})
     return {
-        "rows": [*merged(rows), *(row for row in rows if "missing" in row or "dropped" in row)],
+        "rows": [*merge_patterns(rows), *(row for row in rows if "missing" in row or "dropped" in row)],
         "offset": offset + len(complete),
         "more": len(complete) >= MAX_READ,
     }
@@ -77,17 +77,17 @@ def rows_of(measurements: Json, collector: str) -> list[Json]:
 
 
 def why_missing(row: Json) -> str:
-    """The reason without its node, so that a page can name all nodes with that reason at once."""
+    """Returns why a node's data is missing, without the node, so that a page can group nodes by reason."""
     return str(row.get("why") or _why_of_old_row(row))
 
 
 def _why_of_old_row(row: Json) -> str:
-    """Up to 0.3.0, a missing stack had only a sentence with its node."""
+    """Extracts the reason from a row of release 0.3.0 or earlier, which has only a sentence with the node."""
     return str(row["missing"]).removeprefix(f"No stack of {row['node']}: ")
 
 
-def merged(rows: Iterable[Json]) -> list[Json]:
-    """One row for each node and pattern, with the first example. Rows whose text is withheld are left out."""
+def merge_patterns(rows: Iterable[Json]) -> list[Json]:
+    """Returns one row for each node and pattern, with its first example. Withheld texts are left out."""
     patterns: dict[tuple[str, str, str], Json] = {}
     for row in sorted((row for row in rows if "pattern" in row and row.get("count")), key=lambda r: r["at"]):
         first = {key: row.get(key, "") for key in ("service", "node", "pattern", "at", "level", "text")}
@@ -98,6 +98,6 @@ def merged(rows: Iterable[Json]) -> list[Json]:
 
 
 def rank(row: Json) -> tuple[bool, int, float]:
-    """New patterns first, then by level, then by time."""
+    """Returns a sort key: new patterns first, then by level, then by time."""
     level = row.get("level")
     return not row.get("new"), LEVELS.index(level) if level in LEVELS else len(LEVELS), row["at"]

@@ -1,22 +1,29 @@
 """What got worse or better: each run against the earlier runs of its experiment."""
 
-from apps.runs.changes.pairs import decide, have_same_test
-from apps.runs.changes.reading import Change, Changes, between, main_change, of_run, undecided
+from apps.runs.changes.pairs import compare_pair, have_same_test
+from apps.runs.changes.reading import (
+    Change,
+    Changes,
+    change_brought_by,
+    changes_between,
+    describe_suspicion,
+    main_change,
+)
 from apps.runs.changes.settings import changed_settings
-from apps.runs.changes.storing import compare, compare_pending, forget, of_recovery_times
+from apps.runs.changes.storing import compare, compare_pending, reset_comparisons, shift_in_recovery_times
 
 __all__ = [
     "Change",
     "Changes",
-    "between",
+    "change_brought_by",
     "changed_settings",
+    "changes_between",
     "compare",
+    "compare_pair",
     "compare_pending",
-    "decide",
-    "forget",
+    "describe_suspicion",
     "have_same_test",
     "main_change",
-    "of_recovery_times",
-    "of_run",
-    "undecided",
+    "reset_comparisons",
+    "shift_in_recovery_times",
 ]

@@ -5,7 +5,7 @@ from math import copysign
 from typing import NamedTuple
 
 from engine.formats.json_object import Json
-from engine.formats.text import seconds, share, shown
+from engine.formats.text import display_word, seconds, share
 from engine.judge.availability.doubts import SAME_TIME
 from engine.judge.change_points import MIN_SECONDS, Sample
 from engine.judge.result_parts.cluster_result import Takeover
@@ -70,14 +70,14 @@ class Measured(NamedTuple):
 
     @property
     def recovery(self) -> float | None:
-        """The recovery time. If a failover only made users wait, it is the length of that failover."""
+        """Returns the recovery time. If a failover only made users wait, it is the length of that failover."""
         if self.broken:
             return self.recover
         return self.recover or (self.parts.total if self.parts else 0.0)
 
     @property
     def doubtful_time(self) -> float:
-        """The part of the recovery time that an overloaded host may explain."""
+        """Returns the part of the recovery time that an overloaded host may explain."""
         recovery, took = self.of_users or self.of_service or {}, self.recovery or 0.0
         if recovery.get("in_doubt") or (not self.broken and self.parts and self.parts.in_doubt):
             return took - (recovery.get("at_least") or 0.0)
@@ -85,7 +85,7 @@ class Measured(NamedTuple):
 
     @property
     def kept_down(self) -> float | None:
-        """The part of the recovery time that chaosboard decided on; None if the service recovered by itself."""
+        """Returns how long chaosboard kept the service down, or None if it recovered by itself."""
         if self.is_failover:
             return None
         own = self.own_recovery if self.ended_by in ("start", "rollback") else self.after_rollback or None
@@ -134,25 +134,29 @@ class Figure(NamedTuple):
     is_count: bool = False
 
     def sentence(self, before: float, after: float) -> str:
-        return self.wording(before, after) if self.wording else _moved(self.name, before, after, self.unit)
+        return (
+            self.wording(before, after)
+            if self.wording
+            else _describe_change(self.name, before, after, self.unit)
+        )
 
     def pair(self, before: float, after: float) -> str:
         return f"{self.unit(before)}, then {self.unit(after)}"
 
 
-def _moved(name: str, before: float, after: float, unit: Callable[[float], str] = seconds) -> str:
+def _describe_change(name: str, before: float, after: float, unit: Callable[[float], str] = seconds) -> str:
     return f"{name} {'rose' if after > before else 'fell'} from {unit(before)} to {unit(after)}"
 
 
-def _recovery(before: float, after: float) -> str:
+def _describe_recovery_change(before: float, after: float) -> str:
     if not before:
         return f"recovery time rose to {seconds(after)}, with no outage before"
     if not after:
         return f"no outage now, where recovery took {seconds(before)}"
-    return _moved("recovery time", before, after)
+    return _describe_change("recovery time", before, after)
 
 
-def _either(worse: str, better: str) -> Callable[[float, float], str]:
+def _make_fixed_wording(worse: str, better: str) -> Callable[[float, float], str]:
     return lambda before, after: worse if after > before else better
 
 
@@ -164,18 +168,22 @@ FIGURES = {
         "recovery",
         0.1,
         lambda value: "not recovered" if value else "recovered",
-        _either("the service no longer recovers", "the service now recovers"),
+        _make_fixed_wording("the service no longer recovers", "the service now recovers"),
     ),
     "start": Figure("recovery after the restart", MIN_SECONDS, is_timed_by_checks=True),
     "rollback": Figure("recovery after rollback", MIN_SECONDS, is_timed_by_checks=True),
     "recovery": Figure(
-        "recovery time", MIN_SECONDS, wording=_recovery, is_timed_by_checks=True, grows_with_fault=True
+        "recovery time",
+        MIN_SECONDS,
+        wording=_describe_recovery_change,
+        is_timed_by_checks=True,
+        grows_with_fault=True,
     ),
     "availability": Figure(
         "availability",
         0.02,
         lambda value: share(1 - value),
-        lambda before, after: _moved("availability", 1 - before, 1 - after, share),
+        lambda before, after: _describe_change("availability", 1 - before, 1 - after, share),
         grows_with_fault=True,
     ),
     "latency": Figure("response time during the fault", 0.1),
@@ -185,14 +193,17 @@ FIGURES = {
     "verdict": Figure(
         "verdict",
         0.1,
-        lambda value: shown("violated" if value else "held"),
-        _either("the run now fails, and passed before", "the run now passes, and failed before"),
+        lambda value: display_word("violated" if value else "held"),
+        _make_fixed_wording("the run now fails, and passed before", "the run now passes, and failed before"),
     ),
 }
 
 
 def samples(run: int, measured: Measured, usually_kept_down: float | None) -> dict[str, Sample]:
-    """By the keys of FIGURES. A fault that lasts longer or shorter than usual is an error of the measurement."""
+    """Returns each figure of the run with its error, by the keys of FIGURES.
+
+    A fault that lasts longer or shorter than usual adds to that error.
+    """
     drift = 0.0  # as a share of the recovery time
     if measured.recover and measured.kept_down is not None and usually_kept_down is not None:
         drift = abs(measured.kept_down - usually_kept_down) / measured.recover
@@ -223,7 +234,7 @@ def changed_part(before: Measured, after: Measured) -> str:
     return part if moved[part] > least else ""
 
 
-def detail(figure: str, before: Measured, after: Measured) -> str:
+def change_detail(figure: str, before: Measured, after: Measured) -> str:
     """Returns the words that follow the sentence about a change between these runs, or ""."""
     if figure != "recovery":
         return ""
@@ -231,7 +242,9 @@ def detail(figure: str, before: Measured, after: Measured) -> str:
     if after.doubtful_time:
         words = " or more" if (after.recovery or 0.0) > (before.recovery or 0.0) else " or less"
     if (part := changed_part(before, after)) and before.parts and after.parts:
-        words += f" ({_moved(PART_NAMES[part], before.parts.seconds[part], after.parts.seconds[part])})"
+        words += (
+            f" ({_describe_change(PART_NAMES[part], before.parts.seconds[part], after.parts.seconds[part])})"
+        )
     if before.doubtful_time or after.doubtful_time:
         words += ", even allowing for the overloaded host"
     return words

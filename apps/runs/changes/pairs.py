@@ -2,9 +2,17 @@
 
 from typing import NamedTuple
 
-from apps.runs.changes.metrics import COLUMNS, FIGURES, Measured, changed_part, detail, samples, too_few_runs
+from apps.runs.changes.metrics import (
+    COLUMNS,
+    FIGURES,
+    Measured,
+    change_detail,
+    changed_part,
+    samples,
+    too_few_runs,
+)
 from apps.runs.changes.reading import MAX_DELAY
-from apps.runs.changes.storing import COUNTED, compare_pending, outdated
+from apps.runs.changes.storing import COUNTED, compare_pending, incomparable_figures
 from apps.runs.models import Figures, Run
 from engine.judge.change_points import ENOUGH, MAX_STREAK, Shift, differ
 from engine.records.verdict import Verdict
@@ -18,12 +26,12 @@ class Decision(NamedTuple):
 
 def have_same_test(base: Run, other: Run) -> bool:
     """Returns whether the runs belong to one experiment, and no edit between them has reset its history."""
-    edited = outdated(base.version.document_without_names, other.version.document_without_names)
+    edited = incomparable_figures(base.version.document_without_names, other.version.document_without_names)
     return base.version.experiment_id == other.version.experiment_id and "recovery" not in edited
 
 
-def decide(base: Run, other: Run) -> Decision | None:
-    """Says how `other` stands to `base`. Returns None if they share no history, as after an edit."""
+def compare_pair(base: Run, other: Run) -> Decision | None:
+    """Says whether `other` is worse or better than `base`. Returns None if they share no history."""
     for run in (base, other):
         if run.verdict not in (Verdict.HELD, Verdict.VIOLATED):
             why = "is inconclusive" if run.result and run.result.get("started", True) else "did not start"
@@ -32,7 +40,7 @@ def decide(base: Run, other: Run) -> Decision | None:
         return Decision("Not comparable: the runs tested different services")
     pair = Figures.objects.filter(run__in=(base.pk, other.pk))
     measured = {run: Measured(*row) for run, *row in pair.filter(COUNTED).values_list("run", *COLUMNS)}
-    skipped = outdated(base.version.document_without_names, other.version.document_without_names)
+    skipped = incomparable_figures(base.version.document_without_names, other.version.document_without_names)
     if len(measured) < 2 or not have_same_test(base, other):
         return None
     compare_pending(MAX_DELAY)
@@ -57,7 +65,7 @@ def decide(base: Run, other: Run) -> Decision | None:
         before, after = certain[base.pk], certain[other.pk]
         if (name, high.run == last) in changed:
             word = "Worse" if after > before else "Better"
-            sentence = figure.sentence(before, after) + detail(name, *sides)
+            sentence = figure.sentence(before, after) + change_detail(name, *sides)
             part = changed_part(*sides) if name == "recovery" else ""
             decisions.append(Decision(f"{word}: {sentence}", after > before, part))
         else:

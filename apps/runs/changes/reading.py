@@ -48,19 +48,21 @@ class Changes:
     undecided: list[str] = field(default_factory=list)  # a sentence for each compared one that may be worse
 
 
-def between(start: datetime, end: datetime) -> Changes:
+def changes_between(start: datetime, end: datetime) -> Changes:
     """Returns the changes of the period that still stood at its end: one of each experiment, the worst first."""
     own = Figures._base_manager.filter(CONCLUSIVE, experiment=OuterRef("pk"), at__lt=end).exclude(NOT_COUNTED)
     latest = Experiment.objects.values(last=Subquery(own.order_by("-run_id").values("run")[:1]))
     visible = set(Target.objects.order_by().values_list("pk", flat=True))
     with everything():  # with a team's condition, SQLite would try each pair of a service and a run
         rows = [
-            row for row in _rows(run__in=latest, at__gte=start) if row[COLUMNS.index("target")] in visible
+            row
+            for row in _comparison_rows(run__in=latest, at__gte=start)
+            if row[COLUMNS.index("target")] in visible
         ]
     changes, undecided = [], []
     for row in rows:
         comparison, _, name, *_ = row
-        change = _main(change for change in _changes(*row) if change.at >= start)
+        change = _most_important(change for change in _read_changes(*row) if change.at >= start)
         if comparison and "suspected" in comparison and not (change and change.worse):
             figure, before, after = comparison["suspected"]
             undecided.append(too_few_runs(figure, before, after, name))
@@ -78,30 +80,31 @@ def between(start: datetime, end: datetime) -> Changes:
 
 def main_change(run: Run) -> Change | None:
     """Returns the main change that this run shows, also one that an earlier run brought."""
-    return _main(_shown_by(run))
+    return _most_important(_shown_by(run))
 
 
 def _shown_by(run: Run) -> list[Change]:
-    return [change for row in _rows(run=run.pk) for change in _changes(*row)]
+    return [change for row in _comparison_rows(run=run.pk) for change in _read_changes(*row)]
 
 
-def of_run(run: Run) -> Change | None:
+def change_brought_by(run: Run) -> Change | None:
     """Returns the change that this run brought. Figures that changed in the same run are one change."""
     together: dict[tuple[datetime, bool], Change] = {}
     for change in sorted(_shown_by(run), key=_rank):
         together.setdefault((change.at, change.worse), change)
-    return _main(change for change in together.values() if change.found_in == run.pk)
+    return _most_important(change for change in together.values() if change.found_in == run.pk)
 
 
-def undecided(run: Run) -> str:
+def describe_suspicion(run: Run) -> str:
     """Returns the sentence for a figure that rose in this run, where more runs must tell; "" if there is none."""
-    for comparison, *_ in _rows(run=run.pk):
+    for comparison, *_ in _comparison_rows(run=run.pk):
         if comparison and "suspected" in comparison:
             return too_few_runs(*comparison["suspected"])
     return ""
 
 
-def _rows(**conditions: object) -> list[tuple[Any, ...]]:
+def _comparison_rows(**conditions: object) -> list[tuple[Any, ...]]:
+    """Returns the matching comparisons, after briefly comparing any runs that have none yet."""
     rows = Figures.objects.filter(**conditions).values_list(*COLUMNS)
     if all(row[0] is not None for row in rows):
         return list(rows)
@@ -110,7 +113,7 @@ def _rows(**conditions: object) -> list[tuple[Any, ...]]:
     return list(rows.all())
 
 
-def _changes(
+def _read_changes(
     comparison: Comparison | None, experiment: int, name: str, target: int, run: int
 ) -> list[Change]:
     changes = []
@@ -137,7 +140,7 @@ def _changes(
     return changes
 
 
-def _main(changes: Iterable[Change]) -> Change | None:
+def _most_important(changes: Iterable[Change]) -> Change | None:
     return min(changes, key=_rank, default=None)
 
 

@@ -19,13 +19,13 @@ class ChangedSetting(NamedTuple):
 
 
 def changed_settings(before: Iterable[SettingValue], after: Iterable[SettingValue]) -> list[ChangedSetting]:
-    """A setting that only one of the runs could read is not a change."""
-    old, new = _values(before), _values(after)
+    """Returns the settings that both runs could read, and whose values differ."""
+    old, new = _values_by_setting(before), _values_by_setting(after)
     return [ChangedSetting(*key, old[key], new[key]) for key in old if key in new and old[key] != new[key]]
 
 
-def of_target(before: Sequence[Json] | None, after: Sequence[Json] | None) -> str:
-    """Returns a clause about the stored rows of two runs, or "".
+def describe_target_changes(before: Sequence[Json] | None, after: Sequence[Json] | None) -> str:
+    """Returns a clause about the target's settings that differ between two runs, or "".
 
     All readers of the run get this text, so it leaves out the other services, which may be of another team.
     """
@@ -36,8 +36,8 @@ def of_target(before: Sequence[Json] | None, after: Sequence[Json] | None) -> st
     return text.join(clauses) if clauses else ""
 
 
-def _values(rows: Iterable[SettingValue]) -> dict[tuple[str, str], str]:
-    """Ignores which node has which value, since nodes are replaced and change their roles."""
+def _values_by_setting(rows: Iterable[SettingValue]) -> dict[tuple[str, str], str]:
+    """Returns each setting's values. It ignores which node has which, since nodes are replaced or change roles."""
     values = defaultdict(set)
     for row in rows:
         if row.nodes:  # the others are options of the experiment, or hidden from this reader

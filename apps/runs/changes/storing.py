@@ -15,7 +15,7 @@ from apps.accounts.visibility import everything
 from apps.experiments.failover_waits import without_waits
 from apps.experiments.models import ExperimentVersion
 from apps.runs.changes import settings
-from apps.runs.changes.metrics import COLUMNS, FIGURES, Measured, detail, samples
+from apps.runs.changes.metrics import COLUMNS, FIGURES, Measured, change_detail, samples
 from apps.runs.models import Figures
 from engine.formats.json_object import Json
 from engine.judge.change_points import WINDOW, Sample, Shift, advance, suspect
@@ -54,7 +54,7 @@ class Row(NamedTuple):
     measured: Measured
 
 
-def forget(runs: Sequence[int]) -> None:
+def reset_comparisons(runs: Sequence[int]) -> None:
     """Has these runs and the later ones of their experiments compared again."""
     experiments = Figures.objects.filter(run__in=runs).values("experiment")
     later = Figures.objects.filter(experiment__in=experiments, run__gte=min(runs, default=0))
@@ -62,7 +62,7 @@ def forget(runs: Sequence[int]) -> None:
 
 
 def compare_pending(seconds: float = math.inf) -> None:
-    """Works through the runs without a comparison, such as those of an earlier release."""
+    """Compares the runs that have no comparison yet, such as those of an earlier release, for up to `seconds`."""
     deadline = time.monotonic() + seconds
     pending = Figures.objects.filter(comparison__isnull=True).order_by("-run_id")
     while time.monotonic() < deadline and (pk := pending.values_list("experiment", flat=True).first()):
@@ -89,6 +89,7 @@ def compare(experiment: int) -> None:
 
 
 def _comparisons(rows: Sequence[Row], documents: dict[int, Json]) -> Iterator[tuple[int, Comparison]]:
+    """Yields each new run's comparison with the runs before it. `documents` has the experiment's versions."""
     by_run = {row.run: row for row in rows}
     series: dict[str, deque[Sample]] = defaultdict(lambda: deque(maxlen=WINDOW + 1))
     lasting: dict[str, LastingChange] = {}
@@ -96,7 +97,7 @@ def _comparisons(rows: Sequence[Row], documents: dict[int, Json]) -> Iterator[tu
     previous: Json = {}
     for row in rows:
         document = documents.get(row.version, {})
-        if "recovery" in (names := outdated(previous, document)):
+        if "recovery" in (names := incomparable_figures(previous, document)):
             kept_down.clear()
         for name in names:
             series.pop(name, None)
@@ -114,7 +115,7 @@ def _comparisons(rows: Sequence[Row], documents: dict[int, Json]) -> Iterator[tu
             if (new := advance(old, list(series[name]), FIGURES[name].floor)) is None:
                 lasting.pop(name, None)
             elif new != old:
-                lasting[name] = _described(name, new, series[name], by_run)
+                lasting[name] = _describe_shift(name, new, series[name], by_run)
         comparison = Comparison(earlier=max(map(len, series.values())) - 1, figures=dict(lasting))
         worse = {name for name, found in lasting.items() if Shift(*found["shift"]).worse}
         judged = series if row.measured.doubt else values  # a run in doubt clears no suspicion
@@ -125,7 +126,7 @@ def _comparisons(rows: Sequence[Row], documents: dict[int, Json]) -> Iterator[tu
         yield row.run, comparison
 
 
-def of_recovery_times(times: Sequence[float]) -> Shift | None:
+def shift_in_recovery_times(times: Sequence[float]) -> Shift | None:
     """Returns the change that the last of these recovery times makes certain, for runs that have no figures.
 
     Their errors are unknown, so they are judged as cautiously as failovers.
@@ -137,7 +138,9 @@ def of_recovery_times(times: Sequence[float]) -> Shift | None:
     return None if shift == before else shift
 
 
-def _described(figure: str, shift: Shift, series: Sequence[Sample], rows: dict[int, Row]) -> LastingChange:
+def _describe_shift(
+    figure: str, shift: Shift, series: Sequence[Sample], rows: dict[int, Row]
+) -> LastingChange:
     """Adds what else changed with a shift that the last run of the series has made certain."""
     earlier = [sample for sample in series if sample.run < shift.run]
     later = [sample for sample in series if sample.run >= shift.run]
@@ -150,12 +153,12 @@ def _described(figure: str, shift: Shift, series: Sequence[Sample], rows: dict[i
         found_in=later[-1].run,
         at=first.at.isoformat(),
         version=first.target_version if is_new_version else "",
-        settings=settings.of_target(previous.measured.settings, first.measured.settings),
-        detail=detail(figure, rows[old.run].measured, rows[new.run].measured),
+        settings=settings.describe_target_changes(previous.measured.settings, first.measured.settings),
+        detail=change_detail(figure, rows[old.run].measured, rows[new.run].measured),
     )
 
 
-def outdated(before: Json, after: Json) -> Sequence[str]:
+def incomparable_figures(before: Json, after: Json) -> Sequence[str]:
     """Returns the figures that an edit of the experiment makes incomparable."""
     before, after = without_waits(before), without_waits(after)
     edited = {key for key in {*before, *after} if before.get(key) != after.get(key)}

@@ -34,7 +34,7 @@ log = logging.getLogger(__name__)
 
 def halted() -> dict[str, str] | None:
     """Who halted, when and why: {"at", "by", "reason"}; None where nothing is halted."""
-    halt = files.halted(state_directory())
+    halt = files.current_halt(state_directory())
     return {"at": halt.at, "by": halt.by, "reason": halt.reason} if halt else None
 
 
@@ -80,7 +80,7 @@ def _of_seen_runs(healed: list[Healed]) -> list[Healed]:
 
 def _tell_other_sites() -> None:
     """By Redis, at once. Where that is away, their runs stop by the database."""
-    if (current := files.halted(state_directory())) and sites.others():
+    if (current := files.current_halt(state_directory())) and sites.others():
         try:
             current_app.control.broadcast("halt_site", arguments=asdict(current))
         except BROKER_ERRORS as error:
@@ -124,8 +124,8 @@ def reconcile() -> None:
     stored = Halt.objects.filter(
         lifted_at=None
     ).first()  # before the file is read, which is written before the row
-    if current := files.halted(state_directory()):
-        if _row_of(current).lifted_at and files.halted(state_directory()) == current:
+    if current := files.current_halt(state_directory()):
+        if _row_of(current).lifted_at and files.current_halt(state_directory()) == current:
             files.resume(state_directory())
     elif stored and stored.site == settings.CHAOSBOARD_SITE:  # `python -m engine resume` has removed the file
         _lift(Halt.objects.filter(pk=stored.pk))

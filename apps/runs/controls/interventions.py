@@ -54,7 +54,7 @@ def extend(run: Run, what: str, seconds: str | float, by: str) -> None:
     length = _length(seconds)
     if not 0 < length <= interventions.MAX_EXTENSION:
         raise BadInput([Problem("seconds", f"Enter a duration up to {interventions.MAX_EXTENSION:g} s.")])
-    other_services.checked(run.version, run.target)
+    other_services.check_other_services(run.version, run.target)
     if why := _why_too_long(run, str(what), length):
         raise Refused(why)
     _store(run, "extension", by, {"what": str(what), "seconds": length})

@@ -14,6 +14,6 @@ def move_waiting(before: ExperimentVersion, after: ExperimentVersion) -> None:
 
 
 def refuse_former_names(version: ExperimentVersion) -> None:
-    """Raises Refused for a version that was not moved, since the engine finds services and nodes by their names."""
+    """Raises Refused if the version still has old names, since the engine finds services by name."""
     if version.followed().document != version.document:
         raise Refused("The experiment and its services have changed since the request.", "Start it again.")

@@ -10,7 +10,7 @@ from apps.experiments.editor_page.editor import drawing_of
 from apps.runs import gate, services
 from apps.runs.controls import approvals
 from apps.runs.models import Approval
-from apps.targets.services import named, remembered
+from apps.targets.services import cache_lookups, service_named
 from engine.errors import BadInput, EngineError
 
 ALL = Approval.objects.select_related("version__experiment__target__environment", "run")
@@ -23,7 +23,7 @@ def index(request: HttpRequest) -> HttpResponse:
 
 
 @require_http_methods(["GET", "HEAD", "POST"])
-@remembered()
+@cache_lookups()
 def detail(request: HttpRequest, pk: int) -> HttpResponse:
     """POST gives the approval. That of an assessment is shown on the page with its plan."""
     approval, error = get_object_or_404(ALL, pk=pk), ""
@@ -63,7 +63,7 @@ def _plan(approval: Approval) -> dict[str, object]:
     try:
         return {
             "drawing": drawing_of(
-                approval.version.to_engine(), named(target.name, target.environment.name) or target
+                approval.version.to_engine(), service_named(target.name, target.environment.name) or target
             )
         }
     except BadInput as error:

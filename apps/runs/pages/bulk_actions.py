@@ -65,7 +65,7 @@ def archive(runs: QuerySet[Run], archived: bool = True) -> int:
     count = 0
     for pks in _batches(runs.filter(state=Run.State.DONE)):
         count += Run.objects.filter(pk__in=pks).update(archived=archived)
-        changes.forget(pks)
+        changes.reset_comparisons(pks)
     return count
 
 

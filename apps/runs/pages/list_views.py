@@ -190,7 +190,7 @@ def keeping(request: HttpRequest) -> HttpResponse:
         try:
             rules = _rules(request.POST)
             if request.POST.get("do") == "save":
-                retention.save(rules, request.user.get_username(), versions.sent_by(request))
+                retention.save(rules, request.user.get_username(), versions.posted_version(request))
                 messages.success(request, "Saved. Next cleanup at 03:30 UTC.")
                 return redirect("runs:keeping")
             previewed = True

@@ -141,5 +141,5 @@ def _store_impact(run: Run, impact: str | None) -> None:
         if pending.update(impact=impact, impact_basis=run.impact_basis, result=run.result):
             of_users = metrics.of_users(Result.from_dict(run.result or {}))
             Figures.objects.filter(run=run.pk).update(**of_users, certainty=None)
-            changes.forget([run.pk])
+            changes.reset_comparisons([run.pk])
             run._state.fields_cache.pop("figures", None)  # drops the outdated row that a list has prefetched

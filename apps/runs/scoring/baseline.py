@@ -8,7 +8,7 @@ from apps.runs.models import Figures, Run
 from apps.runs.pages.filters import number
 from apps.runs.scoring import metrics
 from engine.errors import BadInput, Problem, Refused
-from engine.formats.text import seconds, share, shown
+from engine.formats.text import display_word, seconds, share
 from engine.judge.change_points import Sample, is_worse
 from engine.judge.result import Result
 from engine.records.verdict import Verdict
@@ -67,7 +67,7 @@ def worse(run: Figures, base: Figures, tolerance: Tolerance) -> list[str]:
     """
     differences = []
     if (verdict := Verdict.of(run.verdict)) is Verdict.UNKNOWN or verdict > Verdict.of(base.verdict):
-        differences.append(f"verdict {shown(run.verdict)} (baseline {shown(base.verdict)})")
+        differences.append(f"verdict {display_word(run.verdict)} (baseline {display_word(base.verdict)})")
     if of_users := _worse_figures(run, base, tolerance):
         return differences + of_users
     of_service = _worse_figures(_of_worst_service(run), _of_worst_service(base), tolerance)

@@ -25,6 +25,7 @@ class Certainty(TypedDict):
 
 
 def certainty(run: Run, result: Result, lost_writes: int | None) -> Certainty:
+    """Returns whether the run's downtime and lost writes may be too low, and how much of each is certain."""
     recovery = result.user_recovery
     has_begun = bool(result.faults) or recovery.broken or bool(lost_writes) or run.injections.exists()
     is_partial = has_begun and _is_partial(result)
@@ -41,7 +42,7 @@ def certainty(run: Run, result: Result, lost_writes: int | None) -> Certainty:
     return {
         "services": sorted(set(watched)),
         "may_miss_downtime": is_partial or is_lower_bound or result.impact_basis in UNMEASURED,
-        "may_miss_writes": (is_partial and _writes(run, result)) or (has_begun and is_uncounted),
+        "may_miss_writes": (is_partial and _may_have_written(run, result)) or (has_begun and is_uncounted),
         "least_downtime": recovery.at_least or (_least_downtime(result) if is_certain else 0.0),
         "least_writes": (lost_writes or 0) if is_trusted else 0,
         "is_late": recovery.work == LATE,
@@ -49,6 +50,7 @@ def certainty(run: Run, result: Result, lost_writes: int | None) -> Certainty:
 
 
 def _is_partial(result: Result) -> bool:
+    """Returns whether the run ended early, was inconclusive, or has gaps in its measurements."""
     injected = min((fault.injected_at for fault in result.faults), default=0.0)
     return (
         result.ending != "finished"
@@ -60,7 +62,7 @@ def _is_partial(result: Result) -> bool:
     )
 
 
-def _writes(run: Run, result: Result) -> bool:
+def _may_have_written(run: Run, result: Result) -> bool:
     """Whether the run may have written data. After an error, only its experiment can tell."""
     if result.operations or run.version.document.get("workload"):
         return True
@@ -70,7 +72,7 @@ def _writes(run: Run, result: Result) -> bool:
 
 
 def _least_downtime(result: Result) -> float:
-    """The recovery time, or else the longest outage up to the end of the run."""
+    """Returns the recovery time, or else the longest outage up to the end of the run."""
     recovery = result.user_recovery
     if recovery.time_to_recover_from_injected is not None:
         return recovery.time_to_recover_from_injected

@@ -31,7 +31,7 @@ def first_look_at(run: Run) -> datetime | None:
 
 
 def send_due() -> None:
-    """Sends this site's due looks to a worker. A look stays due while another run uses its services."""
+    """Has workers look again for the missing test IDs of this site's runs, unless their services are in use."""
     for run in _due_runs():
         if not _is_any_service_tested(run) and (pause := _schedule_next_look(run)):
             queue, lifetime = sites.queue("runs", run.site), pause.total_seconds()
@@ -41,7 +41,10 @@ def send_due() -> None:
 
 
 def look_before(beginning: Run) -> None:
-    """Makes the due looks on the services of a run that is about to begin, since runs may follow without a gap."""
+    """Looks for the missing test IDs of earlier runs on these services, before the run `beginning` does.
+
+    Runs may follow each other without a gap.
+    """
     for run in _due_runs():
         if _service_keys(run) & _service_keys(beginning) and _schedule_next_look(run):
             try:
@@ -66,13 +69,15 @@ def _schedule_next_look(run: Run) -> timedelta | None:
 
 
 def look_again(pk: int, beginning: Run | None = None) -> None:
-    """Looks once, but not during a halt or another run on the same services, whose figures it would change.
+    """Looks once for a run's missing test IDs, and analyzes it again if any have arrived.
+
+    It does nothing during a halt or another run on the same services, whose figures it would change.
 
     The run `beginning` does not count, because it measures nothing yet.
     """
     with everything():
         run = Run.objects.exclude(look_again_at=None).filter(pk=pk).first()
-        if run is None or files.halted(state_directory()) or _is_any_service_tested(run, beginning):
+        if run is None or files.current_halt(state_directory()) or _is_any_service_tested(run, beginning):
             return
         is_last = timezone.now() >= (run.finished_at or run.created_at) + PATIENCE
         try:

@@ -82,7 +82,7 @@ def store(run: Run, result: Result) -> None:
     """Writes or replaces the row of a run. The runs of an assessment have none: it sums them up itself."""
     if run.assessment_id is None:
         Figures.objects.update_or_create(run_id=run.pk, defaults=measured(run, result))
-        changes.forget([run.pk])
+        changes.reset_comparisons([run.pk])
         changes.compare(run.version.experiment_id)
         if outcomes.is_shared(result):
             outcomes.store(run, result)

@@ -22,14 +22,14 @@ ON_VERDICT: list[Callable[[int], None]] = []  # other apps add what follows from
 BEFORE_RUN: list[Callable[[Run, Experiment], Experiment]] = []  # and how they adjust its experiment
 
 
-def announce(run_id: int) -> None:
-    """Call this in the transaction that stores or replaces the result."""
+def announce_verdict(run_id: int) -> None:
+    """Calls the hooks of ON_VERDICT. Call it in the transaction that stores or replaces the result."""
     for follow in ON_VERDICT:
         follow(run_id)
 
 
 def last_tested(**conditions: object) -> Func:
-    """For a query of services: when the newest run began that counts for each, among those with these conditions."""
+    """Returns an SQL expression for when a service's newest matching run with a verdict began."""
     judged = {"target": OuterRef("pk"), "verdict__in": ("held", "violated"), **conditions}
     own, shared = (
         Subquery(model.objects.filter(**judged).order_by("-run_id").values("at")[:1])
@@ -39,25 +39,27 @@ def last_tested(**conditions: object) -> Func:
 
 
 def evidence(result: Result, service: str | None = None) -> Json:
-    """The faults, and whether the service recovered and kept its data. `service` is "" for the target, None for all."""
+    """Returns the run's faults, and whether the service recovered and kept its data.
+
+    `service` is "" for the target, and None for all services.
+    """
     own = _judgements(result, service)
     recovers = [judgement for judgement in own if judgement.name.rpartition(": ")[2] == "recovers"]
     data = [j.verdict for j in own if j in result.checks or j.name == "lost writes" or is_of_effect(j)]
     return {
         "faults": list(dict.fromkeys(fault.name for fault in result.faults)),
-        "recovers": _known(worst(judgement.verdict for judgement in recovers)),
+        "recovers": _verdict_to_bool(worst(judgement.verdict for judgement in recovers)),
         "data": False if Verdict.VIOLATED in data else True if Verdict.HELD in data else None,
         "promised": recovers[0].expected if recovers else "",
     }
 
 
-def _known(verdict: Verdict) -> bool | None:
-    """Whether it held; None where that is unknown."""
+def _verdict_to_bool(verdict: Verdict) -> bool | None:
     return {Verdict.HELD: True, Verdict.VIOLATED: False}.get(verdict)
 
 
 def _judgements(result: Result, service: str | None) -> list[Judgement]:
-    """The name of a judgement begins with that of its journey or watched service."""
+    """Returns the service's counted judgements. Each one's name begins with its journey or watched service."""
     owners = {figures.service: figures.service for figures in result.services}
     owners |= {journey.name: journey.service for journey in result.journeys}
     subjects = sorted(owners, key=len, reverse=True)
@@ -69,19 +71,19 @@ def _judgements(result: Result, service: str | None) -> list[Judgement]:
     return [judgement for judgement in counted if service in (None, owner(judgement))]
 
 
-def _measured(result: Result) -> set[str]:
+def _measured_services(result: Result) -> set[str]:
     return {figures.service for figures in result.services} | {journey.service for journey in result.journeys}
 
 
 def is_shared(result: Result) -> bool:
     """Whether the run measured other services than its target."""
-    return any(_measured(result))
+    return any(_measured_services(result))
 
 
-def scored(result: Result, dependents: Collection[str]) -> list[str]:
-    """The services with journeys, and the watched ones among the target's `dependents`; "" is the target.
+def scored_services(result: Result, dependents: Collection[str]) -> list[str]:
+    """Returns the services whose scores the run counts for, with "" for the target.
 
-    A target whose users are those of other services only got the fault, and is left out.
+    These are the ones with journeys, and the watched `dependents`. A target that only got the fault is left out.
     """
     users = [journey.service for journey in result.journeys]
     watched = [figures.service for figures in result.services if figures.service in dependents]
@@ -89,8 +91,8 @@ def scored(result: Result, dependents: Collection[str]) -> list[str]:
     return list(dict.fromkeys([*([""] if own else []), *users, *watched]))
 
 
-def verdict(result: Result, service: str) -> Verdict:
-    """Of one service. It has passed only where the run was complete, and its faults had an effect."""
+def verdict_of_service(result: Result, service: str) -> Verdict:
+    """Returns one service's verdict. It passes only if the run was complete and its faults had an effect."""
     own = worst(judgement.verdict for judgement in _judgements(result, service))
     complete = result.ending == "finished" and all(
         judgement.verdict is Verdict.HELD for judgement in result.expectations if judgement.name in OF_THE_RUN
@@ -102,9 +104,9 @@ def verdict(result: Result, service: str) -> Verdict:
 
 @everything()  # type: ignore[untyped-decorator]  # its module is exempt from types
 def store(run: Run, result: Result) -> None:
-    """Writes or replaces the outcomes of a run that `is_shared`."""
+    """Writes or replaces each scored service's outcome, for a run that measured several services."""
     keys = {s["name"]: s["key"] for s in run.involved or ()}
-    measured = _measured(result)
+    measured = _measured_services(result)
     keys |= keys_in(run.target.environment.name, measured - set(keys))
     existing = set(Target.objects.filter(pk__in=keys.values()).values_list("pk", flat=True))
     keys = {name: key for name, key in keys.items() if key in existing} | {"": run.target_id}
@@ -117,22 +119,22 @@ def store(run: Run, result: Result) -> None:
                 run=run,
                 target_id=keys[service],
                 at=run.started_at or run.created_at,
-                verdict=verdict(result, service).value,
+                verdict=verdict_of_service(result, service).value,
                 recover=recovery.get(service),
                 evidence=evidence(result, service),
             )
-            for service in scored(result, [name for name, key in keys.items() if key in callers])
-            if service in keys and verdict(result, service) is not Verdict.UNKNOWN
+            for service in scored_services(result, [name for name, key in keys.items() if key in callers])
+            if service in keys and verdict_of_service(result, service) is not Verdict.UNKNOWN
         ]
     )
 
 
 def add(outcomes: Sequence[Outcome]) -> None:
     Outcome.objects.bulk_create(outcomes)
-    _forget_old({outcome.target_id for outcome in outcomes})
+    _delete_old_outcomes({outcome.target_id for outcome in outcomes})
 
 
-def _forget_old(targets: Iterable[int]) -> None:
+def _delete_old_outcomes(targets: Iterable[int]) -> None:
     for target in targets:
         old = (
             Outcome.objects.filter(target=target).order_by("-run_id").values_list("pk", flat=True)[MAX_RUNS:]

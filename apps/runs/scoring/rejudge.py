@@ -69,7 +69,7 @@ def _replace(run: Run, result: Result, by: str) -> Judgement | None:
             result=data,
         )
         metrics.store(run, result)
-        outcomes.announce(run.pk)
+        outcomes.announce_verdict(run.pk)
     return before
 
 

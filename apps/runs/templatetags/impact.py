@@ -10,7 +10,7 @@ register = template.Library()
 
 @register.simple_tag
 def impact_pill(verdict: str, impact: str | None, basis: str = "") -> str:
-    """Affected users are amber. Errors are red only in a failed run: in another one they were allowed."""
+    """Renders the impact on users as a pill. Errors are red only in a failed run, and otherwise amber."""
     if not impact:
         return ""
     tone = {"unaffected": "ok", "slower": "warn"}.get(impact, "bad" if verdict == "violated" else "warn")

@@ -37,10 +37,10 @@ class Involved(TypedDict):
 
 
 @everything()  # type: ignore[untyped-decorator]  # its module is exempt from types
-def of_run(
+def involved_in_run(
     target: TargetDocument, summary: Json, directory: Path, watched: Iterable[str] = ()
 ) -> list[Involved]:
-    """The target first; empty where the run names no other service.
+    """Returns the services that a run names, the target first, or none if it names only the target.
 
     `summary` is the event with which the run began. `watched` are the names of all services that the run was given.
     """
@@ -65,9 +65,10 @@ def of_services(
     *,
     environment: str = "",
 ) -> list[Involved]:
-    """The first name is the target's. `recorded` has the documents of those that may have changed since.
+    """Returns each service's key and team, with all words that could reveal it. The first is the target.
 
-    Without `environment`, a name that several services have means none of them.
+    `recorded` has the documents of those that may have changed since. Without `environment`, a name that several services
+    have means none of them.
     """
     rows = services_in(environment, names, Target.objects.prefetch_related("nodes", "journeys"))
     unknown_team = UNKNOWN_TEAM if len(rows) < len(names) and Team.objects.exists() else None
@@ -83,7 +84,7 @@ def of_services(
         probes = [probe for probe in all_probes if probe.get("service", "") == own]
         entries = (recorded or {}).get(name, {}).get("entry"), row and row.entry
         addresses += [split_entry(entry)[0] for entry in entries if entry]
-        journeys = list(_journeys(row)) if row else []
+        journeys = list(_valid_journeys(row)) if row else []
         effects = [effect for journey in journeys for effect in journey.effects]
         lines = [request.line for journey in journeys for request in journey.requests]
         lines += [effect.line for effect in effects]
@@ -103,7 +104,7 @@ def of_services(
     return involved
 
 
-def _journeys(service: Target) -> Iterator[Journey]:
+def _valid_journeys(service: Target) -> Iterator[Journey]:
     for row in service.journeys.all():
         with suppress(BadInput):  # the run says what is wrong with it
             yield definition_of(row.document)

@@ -18,32 +18,32 @@ class PublicVeil(Veil):
         return quoted_bodies.without_bodies(super().text(text))
 
     def result(self, stored: Json) -> Json:
-        result = call_names.in_headlines(super().result(stored))
+        result = call_names.remove_from_headlines(super().result(stored))
         measurements = {
-            name: [_measurement(name, row) for row in rows if isinstance(row, dict)]
+            name: [_public_measurement(name, row) for row in rows if isinstance(row, dict)]
             for name, rows in result.get("measurements", {}).items()
             if isinstance(rows, list)
         }
-        return {**_withheld(result), "measurements": measurements}
+        return {**_without_response_bodies(result), "measurements": measurements}
 
     def event(self, kind: str, data: Json) -> Json:
         if call_names.is_table(kind, data):
             data = {**data, "value": []}
-        shown = super().event(kind, call_names.in_headlines(data) if kind == "verdict" else data)
+        shown = super().event(kind, call_names.remove_from_headlines(data) if kind == "verdict" else data)
         if kind != "interval":
-            return shown if shown.get("by") else dict(_withheld(shown))
+            return shown if shown.get("by") else dict(_without_response_bodies(shown))
         errors: Counter[str] = Counter()
         for error, times in shown.get("errors", {}).items():
             errors[quoted_bodies.status_only(error) or "errors"] += times
         return {**shown, "errors": dict(errors)} if errors else shown
 
 
-def _measurement(collector: str, row: Json) -> Json:
+def _public_measurement(collector: str, row: Json) -> Json:
     texts = result_fields.PUBLIC_TEXTS_OF_EXITS if collector == "exits" else result_fields.PUBLIC_TEXTS
     return numbers_of(row) | {key: row[key] for key in texts if key in row}
 
 
-def _withheld(value: Any, key: str = "") -> Any:
+def _without_response_bodies(value: Any, key: str = "") -> Any:
     """Removes the bodies of responses from the sentences that quote them."""
     if isinstance(value, str):
         return (
@@ -52,7 +52,10 @@ def _withheld(value: Any, key: str = "") -> Any:
             else quoted_bodies.without_bodies(value)
         )
     if isinstance(value, list):
-        return [_withheld(item) for item in value]
+        return [_without_response_bodies(item) for item in value]
     if isinstance(value, dict):  # `checks` are about the operations of the workload
-        return {name: item if name == "checks" else _withheld(item, name) for name, item in value.items()}
+        return {
+            name: item if name == "checks" else _without_response_bodies(item, name)
+            for name, item in value.items()
+        }
     return value

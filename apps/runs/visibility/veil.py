@@ -40,7 +40,7 @@ ERRORS = ("Not started: ", "Run error: ")  # how headlines begin that quote an e
 
 
 class Veil:
-    """For one run and the present reader. False where the reader sees all of its services."""
+    """Hides other teams' services in one run from the present reader. It is false if none is hidden."""
 
     is_anonymous = False
 
@@ -72,7 +72,10 @@ class Veil:
         return self.is_anonymous or bool(self)
 
     def _replacements(self, hidden: list[Involved], seen: list[Involved]) -> dict[str, str]:
-        """A word that a visible service has too stands for itself, unless it is the name of a hidden one."""
+        """Returns the neutral form of each word that reveals a hidden service.
+
+        A word that a visible service has too stays, unless it is the name of a hidden one.
+        """
         words: dict[str, str] = {}
         for service in hidden:
             words |= dict.fromkeys(service["addresses"], "its address")
@@ -87,7 +90,7 @@ class Veil:
                 words[journey] = f"a journey of {self.names[service['name']]}"
                 words[f"{journey}s"] = f"passes of {self.names[service['name']]}"
         words |= self._probes | self.names
-        words = {form: new for word, new in words.items() for form in _forms(word)} | words
+        words = {form: new for word, new in words.items() for form in _spellings(word)} | words
         for service in seen:
             own = (
                 service["name"],
@@ -102,31 +105,32 @@ class Veil:
         return {word: new for word, new in words.items() if word}
 
     def text(self, text: str) -> str:
+        """Returns the text with neutral words for all that names a hidden service."""
         if not self:
             return text
         shown = self._word.sub(
             lambda word: self._words.get(word[0], word[0]), self._why_unread.sub(r"\1", text)
         )
-        return self._cut(shown) if shown.startswith(ERRORS) else shown
+        return self._cut_before_quote(shown) if shown.startswith(ERRORS) else shown
 
     def headline(self, text: str) -> str:
-        """A headline does not say who made the call that it names, so any hidden service hides that name."""
+        """Redacts a headline. Any hidden service also hides a call's name, as it does not say who made it."""
         text = self.alerts.headline(text)
         return self.text(call_names.in_text(text)) if self._is_restricted else text
 
     def calls(self, rows: Iterable[Json]) -> list[Json]:
-        """Rows of the table of calls."""
-        return list(self._walk(call_names.rows_without(rows, self.names)) if self else rows)
+        """Returns the rows of the table of calls that involve no hidden service."""
+        return list(self._redact_json(call_names.rows_without(rows, self.names)) if self else rows)
 
     def fault(self, text: str) -> str:
-        """A sentence about a fault, which may name a service as its `to`."""
-        return str(self._destinations(text, "line")) if self else text
+        """Redacts a sentence about a fault, which may name a hidden service as its destination."""
+        return str(self._redact_destinations(text, "line")) if self else text
 
     def error(self, text: str) -> str:
-        """An error ends where it begins to quote a hidden service."""
-        return self._cut(self.text(text))
+        """Redacts an error, and cuts it off where it begins to quote a hidden service."""
+        return self._cut_before_quote(self.text(text))
 
-    def _cut(self, text: str) -> str:
+    def _cut_before_quote(self, text: str) -> str:
         quoting = re.search(rf"{NEUTRAL.pattern}.*?(?=[:.] )", text)
         return f"{text[: quoting.end()]}. {LEFT_OUT}" if quoting else text
 
@@ -137,20 +141,20 @@ class Veil:
         return {**document, **{key: [self.names.get(name, name) for name in document[key]] for key in named}}
 
     def result(self, stored: Json) -> Json:
-        shown = self._renamed_result(self.alerts.result(stored))
+        shown = self._with_neutral_names(self.alerts.result(stored))
         return dict(self._reader.read(Result, shown)) if self._is_restricted else shown
 
-    def _renamed_result(self, stored: Json) -> Json:
+    def _with_neutral_names(self, stored: Json) -> Json:
         if not self:
             return stored
         walked = {key: value for key, value in stored.items() if key not in ("measurements", "traced_calls")}
-        result: Json = self._walk(call_names.in_headlines(walked))
+        result: Json = self._redact_json(call_names.remove_from_headlines(walked))
         if "traced_calls" in stored:
             result["traced_calls"] = self.calls(stored["traced_calls"])
         result |= {key: stored[key] for key in ("name",) if key in stored}
         if "measurements" in stored:
             result["measurements"] = {
-                name: [self._measurement(row) for row in rows if self._shows_row(name, row)]
+                name: [self._redact_measurement(row) for row in rows if self._shows_row(name, row)]
                 for name, rows in stored["measurements"].items()
                 if isinstance(rows, list)
             }
@@ -158,16 +162,21 @@ class Veil:
         if stored.get("ending") == "failed":
             result["ending_reason"] = self.error(stored.get("ending_reason") or "")
             for row in result.get("evidence") or ():
-                row |= {key: self._cut(row[key]) for key in ("headline", "measured") if row.get(key)}
+                row |= {
+                    key: self._cut_before_quote(row[key]) for key in ("headline", "measured") if row.get(key)
+                }
         return result
 
     def _withhold_responses(self, result: Json) -> None:
-        """Changes a result whose names are replaced already. Rejections don't say which service sent them."""
+        """Removes hidden services' responses from a result whose names are replaced already.
+
+        Rejections keep only their status, since they don't say which service sent them.
+        """
         for journey in result.get("journeys") or ():
             for under in journey.get("faults") or ():
                 for key in filter(under.get, FAILED_REQUESTS):
                     is_private = under[key]["node"] in self._hidden_nodes
-                    under[key] = None if is_private else self._walk(under[key])
+                    under[key] = None if is_private else self._redact_json(under[key])
         if load := result.get("own_load"):
             for key in ("blocked", "refused_login"):
                 load[key] = quoted_bodies.status_only(load.get(key, ""))
@@ -175,64 +184,64 @@ class Veil:
                 rejection["error"] = quoted_bodies.status_only(rejection["error"])
 
     def _shows_row(self, collector: str, row: object) -> bool:
-        """The resources of a hidden service are its team's, as they are between runs."""
+        """Returns whether the reader sees a collector's row. A hidden service's resources are only its team's."""
         if not isinstance(row, dict) or "service" not in row:
             return False
         return collector != "resources" or row["service"] not in self.names
 
-    def _measurement(self, row: Json) -> Json:
-        """A collector may record any text, so the row of a hidden service keeps only its numbers."""
+    def _redact_measurement(self, row: Json) -> Json:
+        """Keeps only the numbers in the row of a hidden service, since a collector may record any text."""
         if hidden := self.names.get(row["service"]):
             return {**numbers_of(row), "service": hidden, "node": ""}
-        return {key: self._all_texts(value) for key, value in row.items()}
+        return {key: self._redact_all_texts(value) for key, value in row.items()}
 
-    def _all_texts(self, value: Any) -> Any:
+    def _redact_all_texts(self, value: Any) -> Any:
         if isinstance(value, dict):
-            return {self.text(key): self._all_texts(item) for key, item in value.items()}
+            return {self.text(key): self._redact_all_texts(item) for key, item in value.items()}
         if isinstance(value, list):
-            return [self._all_texts(item) for item in value]
+            return [self._redact_all_texts(item) for item in value]
         return self.text(value) if isinstance(value, str) else value
 
     def events(self, events: Iterable[Any]) -> list[StoredEvent]:
         return [event | {"data": self.event(event["kind"], event["data"])} for event in events]
 
     def event(self, kind: str, data: Json) -> Json:
-        shown = self._renamed_event(kind, self.alerts.event(kind, data))
-        return event_fields.listed(self._reader, kind, shown) if self._is_restricted else shown
+        shown = self._event_with_neutral_names(kind, self.alerts.event(kind, data))
+        return event_fields.keep_listed_fields(self._reader, kind, shown) if self._is_restricted else shown
 
-    def _renamed_event(self, kind: str, data: Json) -> Json:
+    def _event_with_neutral_names(self, kind: str, data: Json) -> Json:
         if not self:
             return data
         if kind in OF_THE_TARGET:
-            return dict(self._destinations(data))
+            return dict(self._redact_destinations(data))
         if kind == "interval":
-            return self._interval(data)
+            return self._redact_interval(data)
         if call_names.is_table(kind, data):
             return {**data, "value": self.calls(data["value"])}
-        shown: Json = self._walk(call_names.in_headlines(data))
+        shown: Json = self._redact_json(call_names.remove_from_headlines(data))
         if kind == "run" or (kind == "fact" and data.get("name") != "effect"):
             shown |= {key: data[key] for key in ("name", "nodes", "value") if key in data}
         elif kind == "note" and not data.get("by"):
-            shown["text"] = self._cut(shown["text"])
+            shown["text"] = self._cut_before_quote(shown["text"])
         elif kind == "verdict":
             if "availability" in data:
-                shown["availability"] = self._by_probe(data["availability"])
+                shown["availability"] = self._with_neutral_probe_names(data["availability"])
             if data.get("ending") == "failed" and "details" in data:  # the rest of the error in the headline
                 quoted = shown["headline"] != data["headline"]
-                shown["details"] = "" if quoted else self._cut(shown["details"])
+                shown["details"] = "" if quoted else self._cut_before_quote(shown["details"])
         return shown
 
-    def _by_probe(self, figures: Json) -> Json:
+    def _with_neutral_probe_names(self, figures: Json) -> Json:
         return {self._probes.get(probe, probe): value for probe, value in figures.items()}
 
-    def _interval(self, data: Json) -> Json:
-        shown = {**data, "probes": self._by_probe(data["probes"])}
+    def _redact_interval(self, data: Json) -> Json:
+        shown = {**data, "probes": self._with_neutral_probe_names(data["probes"])}
         if "calls" in data:
             shown["calls"] = [own | {"to": self.names.get(own["to"], own["to"])} for own in data["calls"]]
         if "resources" in data:
             shown["resources"] = [own for own in data["resources"] if own["service"] not in self.names]
         if "passes" in data:
-            shown["passes"] = self._by_probe(data["passes"])
+            shown["passes"] = self._with_neutral_probe_names(data["passes"])
         if "errors" in data:
             errors: Counter[str] = Counter()
             by_service = shown.pop("errors_by_service", None if self.watched else {"": data["errors"]})
@@ -245,22 +254,23 @@ class Veil:
             shown["errors"] = dict(errors)
         return shown
 
-    def _walk(self, value: Any) -> Any:
+    def _redact_json(self, value: Any) -> Any:
         if isinstance(value, str):
             return self.text(value)
         if isinstance(value, list | tuple):
-            return [self._walk(item) for item in value]
+            return [self._redact_json(item) for item in value]
         if not isinstance(value, dict):
             return value
         shown = {
-            key: self._destinations(item) if key in KEPT else self._walk(item) for key, item in value.items()
+            key: self._redact_destinations(item) if key in KEPT else self._redact_json(item)
+            for key, item in value.items()
         }
         if hidden := self.names.get(value.get("service", "")):
-            shown |= {key: item for key, item in self._of_hidden(hidden, value).items() if key in value}
+            shown |= {key: item for key, item in self._neutral_details(hidden, value).items() if key in value}
         return shown
 
-    def _destinations(self, value: Any, key: str = "") -> Any:
-        """What is about the target names another service only as the `to` or `service` of a fault."""
+    def _redact_destinations(self, value: Any, key: str = "") -> Any:
+        """Redacts data about the target, which names another service only as a fault's `to` or `service`."""
         if isinstance(value, dict) and "line" in value and value.get("service") in self.names:
             return self._hidden_fault(value)
         if isinstance(value, str) and key in OF_FAULTS:
@@ -270,9 +280,9 @@ class Veil:
                 lambda word: word[0] if word[0] in self._seen else self.names.get(word[0], word[0]), value
             )
         if isinstance(value, list):
-            return [self._destinations(item) for item in value]
+            return [self._redact_destinations(item) for item in value]
         if isinstance(value, dict):
-            return {name: self._destinations(item, name) for name, item in value.items()}
+            return {name: self._redact_destinations(item, name) for name, item in value.items()}
         return value
 
     def _hidden_fault(self, fault: Json) -> Json:
@@ -285,8 +295,8 @@ class Veil:
         }
         return {key: shown.get(key, item) for key, item in fault.items()}
 
-    def _of_hidden(self, name: str, part: Json) -> Json:
-        """In place of the details in a probe, a cause, a note, a journey or the load of a hidden service."""
+    def _neutral_details(self, name: str, part: Json) -> Json:
+        """Returns what replaces the details in a hidden service's probe, cause, note, journey or load."""
         turn = {True: "started again", False: "ended"}.get(part.get("running"), "changed")  # type: ignore[arg-type]  # None is no key
         servers = [
             row if row["node"] in self._seen else {**row, "node": f"server {n}"}
@@ -300,7 +310,7 @@ def numbers_of(row: Json) -> Json:
     return {key: value for key, value in row.items() if isinstance(value, int | float | None)}
 
 
-def _forms(word: str) -> list[str]:
-    """As it may stand in a sentence: at its beginning, after another one, and cut off with a headline."""
+def _spellings(word: str) -> list[str]:
+    """Returns the forms that the word may have in a sentence: capitalized, lower-cased, or cut off."""
     beginnings = [f"{word[: space.start()].rstrip(',;:')}…" for space in re.finditer(" ", word)]
     return [form(whole) for whole in (word, *beginnings) for form in (str, capitalize, uncapitalize)]

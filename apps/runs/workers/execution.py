@@ -118,7 +118,7 @@ def why_waiting(run: Run) -> str:
         return "Another experiment is active on a service that this experiment targets."
     if turns.must_wait(run):
         return "Another run is active on the same application."
-    return reserves.state_full(state_directory())
+    return reserves.why_state_disk_full(state_directory())
 
 
 def _run_experiment(run: Run, recorder: Recorder, perform: Perform) -> Result:
@@ -133,13 +133,13 @@ def _run_experiment(run: Run, recorder: Recorder, perform: Perform) -> Result:
     experiment = replace(run.version.to_engine(), objectives=limits)
     for adjust in outcomes.BEFORE_RUN:
         experiment = adjust(run, experiment)
-    others = other_services.checked(run.version, run.target)
+    others = other_services.check_other_services(run.version, run.target)
     for service in others:  # a service may have changed while the run was queued
         rights.refuse_unlisted(service.privileges())
     target = replace(Target.from_dict(run.target_document), max_down=run.target.environment.max_down)
-    services = surroundings.of_run(experiment, target, run.target)
+    services = surroundings.services_for_run(experiment, target, run.target)
     # Store the involved services now, since an error may name them before the run has its first event.
-    run.involved = involved.of_run(
+    run.involved = involved.involved_in_run(
         run.target_document, summary={}, directory=run.directory, watched=services.names
     )
     Run.objects.filter(pk=run.pk).update(involved=run.involved)
@@ -258,7 +258,7 @@ def reap() -> int:
     taken_over = []
     for run in silent:
         pid = transitions.local_process(run.worker)
-        is_frozen = pid is not None and locks.stopped(pid)
+        is_frozen = pid is not None and locks.is_stopped(pid)
         if pid and not is_frozen and run.pk in within_busy_timeout:
             continue  # the worker is alive, and the host is probably too busy for its heartbeat
         if transitions.take_over(run):

@@ -95,7 +95,7 @@ class Recorder:
             return StopReason(TAKEN_OVER)
         if worker_shutdown.requested():
             return StopReason(worker_shutdown.REASON)
-        if halt := files.halted(state_directory()):
+        if halt := files.current_halt(state_directory()):
             return StopReason(str(halt), "halted")
         return self._stop_reason
 

@@ -27,7 +27,7 @@ USER_NAME = re.compile(r"(\w[\w.@-]{0,63})?", re.ASCII)  # ~/.ssh/config may put
 
 @dataclass
 class Attempt:
-    """One answer to the question, which also covers the coordinators that it finds."""
+    """A user's attempt to get drivers for remote nodes, and for the coordinators that it finds."""
 
     by: User
     user: str | None  # for SSH; None asks the agents instead
@@ -36,7 +36,7 @@ class Attempt:
     warnings: list[str] = field(default_factory=list)
 
     def reach(self, target: Target, choices: Collection[str]) -> None:
-        """`choices` are the nodes with the hosts that the page has shown. Raises Refused."""
+        """Finds and saves drivers for the nodes in `choices`, as the page has shown them. Raises Refused."""
         if self.user is not None and not self.by.has_perm(rights.PERMISSION):
             raise Refused("SSH needs the right to use chaosboard's host.", "Ask an administrator.")
         if not USER_NAME.fullmatch(self.user or ""):
@@ -53,6 +53,7 @@ class Attempt:
                 self._reach_nodes(coordinator, _access.ssh_hosts(new))
 
     def _reach_nodes(self, row: Target, hosts: Mapping[str, str]) -> list[NodeAccess]:
+        """Looks for the nodes on these hosts over SSH or through agents, and saves the drivers and failures."""
         if not hosts:
             return []
         service = row.to_engine()
@@ -60,10 +61,12 @@ class Attempt:
         if self.user is None:
             failures, accesses = {}, _access.through_agents(replace(service, nodes=nodes))
         else:
-            failures = {stored.key_of(node): _refusal(node, hosts[node.name], self.by) for node in nodes}
+            failures = {
+                stored.key_of(node): _why_login_forbidden(node, hosts[node.name], self.by) for node in nodes
+            }
             allowed = {node.name: hosts[node.name] for node in nodes if not failures[stored.key_of(node)]}
             accesses = _access.over_ssh(service, allowed, self.user)
-        accesses = _save(row, accesses, self.by)
+        accesses = _save_drivers(row, accesses, self.by)
         for access in accesses:
             node = service.node(access.node)
             if access.driver:
@@ -77,7 +80,10 @@ class Attempt:
         return accesses
 
     def _add_coordinator(self, row: Target, accesses: Sequence[NodeAccess]) -> Target | None:
-        """Returns the coordinator that `row` now depends on. One that belongs to another team is left out."""
+        """Adds the coordinator that the nodes name, such as etcd, as a dependency of `row`, and returns it.
+
+        One that belongs to another team is left out.
+        """
         if not (addresses := sorted({address for access in accesses for address in access.coordinators})):
             return None
         found = _access.coordinator_of(accesses)
@@ -97,8 +103,8 @@ class Attempt:
         return coordinator
 
 
-def _refusal(node: Node, host: str, by: User) -> Failure | None:
-    """A node keeps the other settings of its ssh driver, so those must be allowed too."""
+def _why_login_forbidden(node: Node, host: str, by: User) -> Failure | None:
+    """Returns why the user may not log in to the host with the node's SSH settings, or None."""
     if rights.is_allowable(host):
         return stored.NOT_ALLOWED
     kept = drivers.privileges_of(node, "driver") if node.control == "ssh" else []
@@ -106,7 +112,7 @@ def _refusal(node: Node, host: str, by: User) -> Failure | None:
     return Failure("Not allowed", f"{problems[0].message}.") if problems else None
 
 
-def _save(row: Target, accesses: list[NodeAccess], by: User) -> list[NodeAccess]:
+def _save_drivers(row: Target, accesses: list[NodeAccess], by: User) -> list[NodeAccess]:
     """Saves the drivers that are accepted. In the result, a refused driver is replaced by the reason."""
     while found := [access.node for access in accesses if access.driver]:
         service = _access.with_access(row.to_engine(), accesses)
@@ -114,7 +120,7 @@ def _save(row: Target, accesses: list[NodeAccess], by: User) -> list[NodeAccess]
             change_target(row, service.to_dict(), by, force=True)
             break
         except EngineError as error:
-            refused = _by_node(error, service.nodes, found) or dict.fromkeys(found, str(error))
+            refused = _problems_by_node(error, service.nodes, found) or dict.fromkeys(found, str(error))
         accesses = [
             NodeAccess(access.node, access.host, problem=refused[access.node])
             if access.node in refused
@@ -124,7 +130,7 @@ def _save(row: Target, accesses: list[NodeAccess], by: User) -> list[NodeAccess]
     return accesses
 
 
-def _by_node(error: EngineError, nodes: Sequence[Node], names: Collection[str]) -> dict[str, str]:
+def _problems_by_node(error: EngineError, nodes: Sequence[Node], names: Collection[str]) -> dict[str, str]:
     return {
         node.name: problem.message
         for problem in (error.problems if isinstance(error, BadInput) else ())

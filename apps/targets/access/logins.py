@@ -30,16 +30,16 @@ class Login(NamedTuple):
         return self.answer.result() if wait([self.answer], left).done else None
 
 
-def start(service: Target) -> dict[str, Login]:
-    """Returns the attempts by the name of their node. A page and its plan share them through a snapshot."""
-    return {node.name: _start(node) for node in service.nodes if node.control in REMOTE_DRIVERS}
+def start_logins(service: Target) -> dict[str, Login]:
+    """Starts a login to each remote node, and returns them by name. A page and its plan share them."""
+    return {node.name: _start_login(node) for node in service.nodes if node.control in REMOTE_DRIVERS}
 
 
 def why_unreachable(service: Target, needs: Needs, *, waits: bool) -> str:
     """Returns why a host that a fault with these needs must reach is out of reach, or ""."""
     patience = None if waits else PATIENCE
-    for name, login in start(service).items():
-        if not _acts_there(login.node, needs):
+    for name, login in start_logins(service).items():
+        if not _needs_remote_driver(login.node, needs):
             continue
         if (access := login.result(patience)) is None:
             return f"The host of {name} has not answered within {patience:g} s."
@@ -48,7 +48,7 @@ def why_unreachable(service: Target, needs: Needs, *, waits: bool) -> str:
     return ""
 
 
-def _acts_there(node: Node, needs: Needs) -> bool:
+def _needs_remote_driver(node: Node, needs: Needs) -> bool:
     try:
         return isinstance(drivers.driver_for(node, needs)[1], drivers.RemoteDriver)
     except EngineError:  # the rehearsal says why the fault is impossible
@@ -56,14 +56,14 @@ def _acts_there(node: Node, needs: Needs) -> bool:
 
 
 @host_snapshot.once
-def _start(node: Node) -> Login:
+def _start_login(node: Node) -> Login:
     pool = ThreadPoolExecutor(1, "login")
-    login = Login(node, pool.submit(_try, node, rights.why_not_driver(node)), time.monotonic())
+    login = Login(node, pool.submit(_try_driver, node, rights.why_not_driver(node)), time.monotonic())
     pool.shutdown(wait=False)
     return login
 
 
-def _try(node: Node, refusal: str) -> NodeAccess:
+def _try_driver(node: Node, refusal: str) -> NodeAccess:
     host = node.control_params.get("host", "")
     if refusal:
         return NodeAccess(node.name, host, problem=refusal)
@@ -81,6 +81,7 @@ def _try(node: Node, refusal: str) -> NodeAccess:
 
 
 def _runs_as(driver: drivers.RemoteDriver, node: Node) -> str:
+    """Returns what the node is on its host: a container, a unit or a process."""
     (local,) = driver.local.values()
     if container := local.get("container"):
         return f"container {container}"

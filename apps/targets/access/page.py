@@ -67,16 +67,18 @@ def choice_of(row: Target, node: str, host: str) -> str:
 
 
 def card(target: Target, user: User | AnonymousUser, *, waits: bool = False) -> dict[str, object] | None:
-    """Returns None if no node runs on another host. It logs in only with stored drivers, to hosts that are allowed.
+    """Returns the context of the card on access to remote nodes, or None if there are none.
+
+    It logs in only with stored drivers, to allowed hosts.
 
     Unless it `waits` for every host, what has not answered within a few seconds is shown as pending.
     """
     if not (services := remote_services(target)):
         return None
     patience = None if waits else logins.PATIENCE
-    started = {row: logins.start(service) for row, service in services.items()}
+    started = {row: logins.start_logins(service) for row, service in services.items()}
     pool = ThreadPoolExecutor()
-    checks = {row: pool.submit(_check, service) for row, service in services.items()}
+    checks = {row: pool.submit(_check_roles, service) for row, service in services.items()}
     hosts = dict(zip(services, pool.map(ssh_hosts, services.values()), strict=True))
     pool.shutdown(wait=False)
     done, late = wait(checks.values(), patience)
@@ -87,7 +89,7 @@ def card(target: Target, user: User | AnonymousUser, *, waits: bool = False) -> 
     for row, lines in groups:
         for node in remote_nodes(services[row]):
             host, role = hosts[row][node.name], _role(seen.get((row, node.name)))
-            state = _state(row, node, host, started[row].get(node.name), patience)
+            state = _access_state(row, node, host, started[row].get(node.name), patience)
             lines.append(Line(node, host, role, state, choice_of(row, node.name, host)))
     is_pending = bool(late) or any(line.state is NO_ANSWER_YET for group in groups for line in group.lines)
     own = [line for group in groups if user.has_perm("accounts.edit", group.row) for line in group.lines]
@@ -98,21 +100,21 @@ def card(target: Target, user: User | AnonymousUser, *, waits: bool = False) -> 
         "is_slow": is_pending or any(node.timed_out for node in seen.values()),
         "user": next((row.access["user"] for row in services if "user" in row.access), ""),
         "may_log_in": user.has_perm(rights.PERMISSION),
-        **_question(own),
+        **_question_context(own),
     }
 
 
 def _summary(target: Target, groups: list[Group]) -> str:
     first, service = groups[0], groups[0].row.to_engine()
     if first.row == target and is_store(service) and len(first.lines) == len(service.nodes):
-        product = kinds.of(service.kind).label.replace(" and ", " or ")
+        product = kinds.facts_of(service.kind).label.replace(" and ", " or ")
         return f"{product}, {count(len(first.lines), 'node')}. {target.access.get('election', '')}".strip()
     nodes = sum(len(group.lines) for group in groups)
     return "1 node runs on another host." if nodes == 1 else f"{nodes} nodes run on other hosts."
 
 
-def _question(lines: list[Line]) -> dict[str, object]:
-    """The question covers the nodes without access. If there are none, it can change the access to all nodes."""
+def _question_context(lines: list[Line]) -> dict[str, object]:
+    """Returns the context of the form that asks how to reach the nodes without access, or else all nodes."""
     missing = [line for line in lines if line.state.tone != "ok" and line.state is not NO_ANSWER_YET]
     waiting = [line for line in lines if line.state.is_waiting]
     forbidden = sorted({line.host for line in waiting if rights.is_allowable(line.host)})
@@ -128,7 +130,7 @@ def _question(lines: list[Line]) -> dict[str, object]:
     }
 
 
-def _check(service: EngineTarget) -> Sequence[inspection.NodeSeen]:
+def _check_roles(service: EngineTarget) -> Sequence[inspection.NodeSeen]:
     """Asks the servers of a cluster for their roles, since saving a driver clears the last check of its node."""
     if len(service.nodes) < 2 or any(node.portless for node in service.nodes):
         return ()
@@ -142,7 +144,9 @@ def _role(seen: inspection.NodeSeen | None) -> str:
     return "down" if seen.health is inspection.Health.DOWN else seen.role
 
 
-def _state(row: Target, node: Node, host: str, login: logins.Login | None, patience: float | None) -> State:
+def _access_state(
+    row: Target, node: Node, host: str, login: logins.Login | None, patience: float | None
+) -> State:
     failure = stored.failure_of(row, node)
     if failure and failure.is_waiting:
         return State(failure.label, "warn", is_waiting=True, continues=True)

@@ -21,7 +21,7 @@ NOT_ALLOWED = Failure("Not allowed yet", is_waiting=True)
 
 
 def key_of(node: Node) -> str:
-    """A failure no longer applies when a user has given the node another address or driver."""
+    """Returns the key of a node's stored failure, which changes with its address or driver."""
     return f"{node.address} {node.control}"
 
 
@@ -31,7 +31,7 @@ def failure_of(row: Target, node: Node) -> Failure | None:
 
 
 def remember_attempt(row: Target, failures: Mapping[str, Failure | None], user: str | None) -> None:
-    """`failures` are by the key of each node that was tried. `user` is None for an attempt through agents."""
+    """Stores each tried node's failure or None, by its key. `user` is None for an attempt through agents."""
     known = row.access.get("failures", {}) | {key: one and one._asdict() for key, one in failures.items()}
     _update(row, {"failures": known} | ({} if user is None else {"user": user}))
 

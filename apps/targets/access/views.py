@@ -17,7 +17,7 @@ from engine.errors import EngineError
 
 @require_http_methods(["GET", "HEAD", "POST"])
 def access(request: HttpRequest, pk: int) -> HttpResponse:
-    """A GET returns the card of the Edit page when all hosts have answered or timed out. A POST answers the question.
+    """Shows the card on access once all hosts have answered or timed out. A POST tries to reach the nodes.
 
     The page posts by itself, with htmx, to match agents, and until one of the `awaited` hosts is allowed.
     """

@@ -29,11 +29,11 @@ class Application(NamedTuple):
 
 
 def applications(names: Mapping[int, str], kinds: Mapping[int, str]) -> list[Application]:
-    """Takes the name and the kind of each visible service by its key."""
+    """Returns the applications on the map with their labels, from each visible service's name and kind."""
     arrows, project_of = needed_by(), projects()
     callers = {caller for keys in arrows.values() for caller in keys}
     members = ServiceMap(kinds, arrows).applications()
-    homes = {entry: _home(entry, keys, callers, project_of) for entry, keys in members.items()}
+    homes = {entry: _main_project(entry, keys, callers, project_of) for entry, keys in members.items()}
     titles = {
         entry: homes[entry] or _title(entry, {key: names[key] for key in keys}, kinds, arrows)
         for entry, keys in members.items()
@@ -67,14 +67,14 @@ def members_of(entry: int) -> set[int]:
 
 
 def is_proxy(name: str) -> bool:
-    """Discovery names a proxy after its program, and people name it after its job."""
+    """Returns whether the name is that of a proxy, by its program, such as nginx, or by its job."""
     return bool(_PROXY.fullmatch(name))
 
 
 def _title(
     entry: int, names: Mapping[int, str], kinds: Mapping[int, str], arrows: Mapping[int, list[int]]
 ) -> str:
-    """The name of the outermost service with the application's own code, or the start that most names share with it."""
+    """Returns the name of the outermost service with the application's own code, or a prefix that most share."""
     own = entry
     if is_proxy(names[entry]):
         coded = [key for key in names if kinds[key] in ("http", "grpc", WORKER) and not is_proxy(names[key])]
@@ -84,35 +84,37 @@ def _title(
             default=entry,
         )
     name = names[own]
-    for start in _starts(name):
+    for start in _word_prefixes(name):
         sharing = sum(bool(re.match(rf"{re.escape(start)}([-_ ]|$)", other)) for other in names.values())
         if sharing > 1 and 2 * sharing >= len(names):
             return start
     return name
 
 
-def _starts(name: str) -> list[str]:
-    """`my shop api`, `my shop` and `my` for the first of these."""
+def _word_prefixes(name: str) -> list[str]:
+    """Returns the name and its shorter prefixes: `my shop api`, `my shop` and `my`."""
     separators = re.finditer(r"(?<=.)[-_ ](?=[^\W\d_])", name)
     return [name, *reversed([name[: separator.start()] for separator in separators])]
 
 
 def short_name(name: str, beside: str) -> str:
-    """`db` for `shop-db`, where the reader also sees `shop-api` or `shop`."""
-    shared = next((start for start in _starts(name) if start in _starts(beside)), name)
+    """Returns the name without the prefix that it shares with `beside`: `db` for `shop-db` beside `shop-api`."""
+    shared = next((start for start in _word_prefixes(name) if start in _word_prefixes(beside)), name)
     rest = name[len(shared) + 1 :]
     return rest if len(rest) > 1 else name
 
 
 def with_short_name(text: str, name: str, beside: str) -> str:
-    """The text with the `short_name` of a service, except where its name is part of an address or of another name."""
+    """Shortens the service's name in the text, except within an address or another name."""
     return re.sub(rf"(?<!\S){re.escape(name)}(?=[.,]?(\s|$))", lambda _: short_name(name, beside), text)
 
 
-def _home(entry: int, keys: Collection[int], callers: Collection[int], project_of: Mapping[int, str]) -> str:
-    """The project of most services that call others, since an ingress or a shared store may be in another one.
+def _main_project(
+    entry: int, keys: Collection[int], callers: Collection[int], project_of: Mapping[int, str]
+) -> str:
+    """Returns the project of most services that call others, since an ingress or a store may be in another one.
 
-    Is empty if they are in none, and for a single service, which keeps its own name.
+    It is "" if they are in none, and for a single service, which keeps its own name.
     """
     if len(keys) == 1:
         return ""
@@ -124,7 +126,7 @@ def _home(entry: int, keys: Collection[int], callers: Collection[int], project_o
 
 
 def _without_prefix(prefix: str, names: Mapping[int, str]) -> dict[int, str]:
-    """`db` for `voting-db`. A name stays whole if only a number or the name of another service would be left."""
+    """Removes the prefix from each name, unless only a number or another service's name would be left."""
     short = {
         key: re.sub(rf"^{re.escape(prefix)}[-_./ ](?=[^\W\d_])", "", name) for key, name in names.items()
     }

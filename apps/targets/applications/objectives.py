@@ -9,8 +9,8 @@ from engine.experiment import objectives
 from engine.experiment.objectives import Objectives as Objectives
 
 
-def stored() -> dict[int, Objectives]:
-    """By the key of each visible service that has any."""
+def stored_objectives() -> dict[int, Objectives]:
+    """Returns the objectives of each visible service that has any, by its key."""
     rows = Target.objects.exclude(**dict.fromkeys(objectives.KINDS)).values_list("pk", *objectives.KINDS)
     return {key: Objectives(*limits) for key, *limits in rows}
 
@@ -20,15 +20,15 @@ def strictest(given: Mapping[int, Objectives], services: Collection[int]) -> Obj
 
 
 def of_service(service: Target | None) -> Objectives:
-    """The strictest of all applications that the service belongs to."""
-    if service is None or not (given := stored()):
+    """Returns the strictest objectives of all applications that the service belongs to."""
+    if service is None or not (given := stored_objectives()):
         return Objectives()
     return strictest(given, in_applications_of([service.pk], needed_by()))
 
 
 def of_application(entry: Target) -> Objectives:
     """Returns the objectives of the application that users enter at this service."""
-    if not (given := stored()):
+    if not (given := stored_objectives()):
         return Objectives()
     kinds = dict(Target.objects.values_list("pk", "kind"))
     return strictest(given, ServiceMap(kinds, needed_by()).members(entry.pk))

@@ -9,7 +9,7 @@ DEFAULT_NAMESPACE = "default"  # names no application
 
 
 def projects() -> dict[int, str]:
-    """By the key of each visible service that is in one."""
+    """Returns the Compose project or Kubernetes namespace of each visible service, by its key."""
     selected = Target.objects.exclude(selector={}).order_by().values_list("pk", "selector")
     listed = Node.objects.filter(control__in=("docker", "kubernetes"), target__selector={})
     nodes = listed.values_list("target", "target__name", "control", "control_params")
@@ -19,7 +19,7 @@ def projects() -> dict[int, str]:
 
 
 def _project(located: Json, service: str = "") -> str:
-    """`located` is a selector or a driver. Compose names a container `project-service-1`, or with underscores."""
+    """Returns the project or namespace in a selector or driver. Compose names containers `project-service-1`."""
     if "kubernetes" in located:
         namespace = str(located["kubernetes"].get("namespace", ""))
         return "" if namespace == DEFAULT_NAMESPACE else namespace

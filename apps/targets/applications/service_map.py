@@ -10,7 +10,10 @@ from engine.target import WORKER
 
 
 class ServiceMap:
-    """Takes the kind of each service by its key, and the arrows of `needed_by`. Arrows to other services are ignored."""
+    """Groups services into applications, from each one's kind and the arrows of `needed_by`.
+
+    Arrows to other services are ignored.
+    """
 
     def __init__(self, kinds: Mapping[int, str], needed_by: Mapping[int, list[int]]) -> None:
         self._kinds = kinds
@@ -54,7 +57,7 @@ class ServiceMap:
         return self.applications()
 
     def _precedence(self, key: int) -> tuple[bool, bool, bool]:
-        """Entries come before workers, and these before the stores that they alone may use."""
+        """Returns a sort key: entries come before workers, and these before the stores that they alone may use."""
         is_called = bool(self._callers[key])
         return is_called and not self._needs[key], self._kinds[key] == WORKER, is_called
 
@@ -63,7 +66,7 @@ class ServiceMap:
 
 
 def entries_by_service(needed_by: Mapping[int, list[int]]) -> dict[int, set[int]]:
-    """For each visible service, the entries of the applications that it belongs to."""
+    """Returns, for each visible service, the entries of the applications that it belongs to."""
     kinds = dict(Target.objects.values_list("pk", "kind"))
     entries: dict[int, set[int]] = {}
     for entry, members in ServiceMap(kinds, needed_by).applications().items():
@@ -73,14 +76,14 @@ def entries_by_service(needed_by: Mapping[int, list[int]]) -> dict[int, set[int]
 
 
 def in_applications_of(services: Iterable[int], needed_by: Mapping[int, list[int]]) -> set[int]:
-    """All services of the applications that these belong to."""
+    """Returns all services of the applications that these services belong to."""
     entries = entries_by_service(needed_by)
     wanted = {entry for key in services for entry in entries.get(key, ())}
     return {key for key, own in entries.items() if own & wanted}
 
 
 def with_workers(service: Target) -> list[Target]:
-    """The service, all that it depends on, the workers that share any of those, and what these depend on."""
+    """Returns the service, its dependencies, the workers that share any of those, and their dependencies."""
     own = [service, *dependencies(service)]
     workers = list(complete().filter(kind=WORKER, depends_on__in=own).distinct())
     if any(worker.environment_id != service.environment_id for worker in workers):

@@ -13,7 +13,7 @@ def warn_of_former_name(target: Target, former_name: str) -> str:
         return ""
     names = sorted(
         f"“{use.name}”"
-        for use in uses.of(target).listed
+        for use in uses.uses_of(target).listed
         if use.noun == "experiment" and _has_former_name(_labels_of(use), former_name, target.name)
     )
     if not names:
@@ -31,6 +31,6 @@ def _labels_of(use: uses.Use) -> dict[str, str]:
 
 
 def _has_former_name(labels: dict[str, str], former_name: str, name: str) -> bool:
-    """The name may be a part of a value, as in `prod/shop-api`."""
+    """Returns whether a label has the former name, also as part of a value such as `prod/shop-api`."""
     as_word = re.compile(rf"(?<![a-z0-9]){re.escape(former_name)}(?![a-z0-9])", re.IGNORECASE)
     return any(value != name and as_word.search(value) for value in labels.values())

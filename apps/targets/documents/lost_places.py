@@ -48,7 +48,7 @@ def candidates(target: Target, places: Iterable[Place]) -> list[EngineTarget]:
     for key, service in _services_around(target.pk, target.environment.name).items():
         if key not in names:
             found.append(service)
-        elif nodes := tuple(_stand_in(place) for place in lost if place.nodes_of(service)):
+        elif nodes := tuple(_placeholder_node(place) for place in lost if place.nodes_of(service)):
             found.append(EngineTarget(names[key], nodes))
     return found
 
@@ -76,7 +76,7 @@ def why_places_unknown(target: Target, place: Place) -> str:
     return f"Can't lose {place}: monitoring of {name} is paused, so its nodes may have moved there."
 
 
-def _stand_in(place: Place) -> Node:
+def _placeholder_node(place: Place) -> Node:
     """Returns a node that tells nothing about a hidden service, except that it has a node in this place."""
     return Node("", "", zone=place.name) if place.kind == "zone" else Node("", "", machine=place.name)
 

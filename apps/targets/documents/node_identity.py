@@ -14,7 +14,7 @@ def keep_rows(target: Target, described: EngineTarget, former_names: Mapping[str
         names = {node.name for node in described.nodes}
         kept = {row.name: row for row in rows if row.name in names}
     else:
-        kept = _match(rows, described.nodes, former_names)
+        kept = _match_nodes_to_rows(rows, described.nodes, former_names)
     for row in rows:
         if row not in kept.values():
             row.delete()
@@ -25,8 +25,10 @@ def keep_rows(target: Target, described: EngineTarget, former_names: Mapping[str
     return kept
 
 
-def _match(rows: list[Node], nodes: Sequence[EngineNode], former_names: Mapping[str, str]) -> dict[str, Node]:
-    """Tries the surest sign first. A sign counts only if it fits a single one of the remaining rows."""
+def _match_nodes_to_rows(
+    rows: list[Node], nodes: Sequence[EngineNode], former_names: Mapping[str, str]
+) -> dict[str, Node]:
+    """Returns each node's stored row by name. It tries the surest sign first, which must fit a single row."""
     signs: list[Callable[[Node, EngineNode], bool]] = [
         lambda row, node: (row.name, row.address) == (node.name, node.address),
         lambda row, node: bool(node.address) and row.address == node.address,

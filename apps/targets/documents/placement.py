@@ -16,7 +16,7 @@ def find_nodes(service: EngineTarget) -> EngineTarget:
 
 
 def set_place(row: Node, zone: str, host: str) -> None:
-    """Without a zone, the node gets the one that was read. The caller saves the row."""
+    """Sets the node's zone and host, without saving. Without a zone, it gets the one that was read."""
     if (row.zone, row.host) != (place := (zone or row.read_zone, host)):
         row.zone, row.host = place
         row.placed_at = timezone.now()
@@ -31,7 +31,7 @@ def follow_reading(row: Node, zone: str, host: str) -> None:
 
 def store_reported_zones(target: Target) -> None:
     """Asks the nodes for their zones if their type of service has such a setting. Raises EngineError."""
-    if not kinds.of((service := target.to_engine()).checked_as).zone_setting:
+    if not kinds.facts_of((service := target.to_engine()).checked_as).zone_setting:
         return
     zones = {node.name: node.zone for node in add_reported_zones(find_nodes(service)).nodes if node.zone}
     for row in Node._base_manager.filter(target=target, name__in=zones):

@@ -43,6 +43,7 @@ class OwnFields(TypedDict, total=False):
 
 
 def read(data: object, instance: Target | None) -> tuple[EngineTarget, OwnFields]:
+    """Validates a service's document, and returns the engine's part and the dashboard's own. Raises BadInput."""
     if not isinstance(data, Mapping):
         raise BadInput([Problem("", "must be a mapping with name, kind and nodes")])
     if why := why_too_many_nodes(data.get("nodes"), node_count(instance)):
@@ -83,7 +84,7 @@ def read(data: object, instance: Target | None) -> tuple[EngineTarget, OwnFields
         problems += _problems_of_move(instance, rest["environment"])
     needed: dict[str, Target] = {}
     if described is not None:
-        needed, unknown = _needed(described, instance)
+        needed, unknown = _resolve_dependencies(described, instance)
         problems += unknown
     if described is not None and "max_down" in rest:
         problems += guard_rails.problems_of_blast_radius(described.max_down, described.environment)
@@ -95,9 +96,9 @@ def read(data: object, instance: Target | None) -> tuple[EngineTarget, OwnFields
     }
     try:
         own["look_every"] = _check_interval(data.get("look_every"))
-        own["incident_checks"] = _threshold("incident_checks", data)
-        own["incident_nodes"] = _threshold("incident_nodes", data)
-        own["certificate_days"] = _threshold("certificate_days", data)
+        own["incident_checks"] = _read_threshold("incident_checks", data)
+        own["incident_nodes"] = _read_threshold("incident_nodes", data)
+        own["certificate_days"] = _read_threshold("certificate_days", data)
         own["max_lag"] = _max_lag(data.get("max_lag"))
         own["objectives"] = objectives.read(data)
         if data.get("team") is not None:
@@ -111,14 +112,16 @@ def read(data: object, instance: Target | None) -> tuple[EngineTarget, OwnFields
 
 
 def _environment_name(data: Mapping[Any, Any], instance: Target | None) -> str:
-    """A document that names no environment leaves a stored service where it is."""
+    """Returns the document's environment. Without one, a stored service stays where it is."""
     given = data.get("environment")
     if instance is not None and given in (None, instance.environment.name):
         return instance.environment.name
     return str(given or "").replace("\x00", "").strip() or "default"
 
 
-def _needed(described: EngineTarget, instance: Target | None) -> tuple[dict[str, Target], list[Problem]]:
+def _resolve_dependencies(
+    described: EngineTarget, instance: Target | None
+) -> tuple[dict[str, Target], list[Problem]]:
     """Returns the services in `depends_on`, and a problem for each other name. A stored dependency keeps its name."""
     stored = {row.name: row for row in Target.objects.filter(needed_by=instance)} if instance else {}
     meant = services_in(described.environment, described.depends_on) | stored
@@ -139,7 +142,7 @@ def _needed(described: EngineTarget, instance: Target | None) -> tuple[dict[str,
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def _problems_of_move(instance: Target, environment: str) -> list[Problem]:
-    """The experiments of a service move with it, so their names must be free there too."""
+    """Returns a problem if the new environment already has an experiment named like one of the service's."""
     there = instance.experiments.model.objects.filter(target__environment__name=environment)
     taken = instance.experiments.listed().filter(name__in=there.values("name"))
     return [
@@ -151,10 +154,10 @@ def _problems_of_move(instance: Target, environment: str) -> list[Problem]:
 
 
 def _check_interval(value: object) -> float | None:
-    """Seconds between two checks, given as `5s` or a number; None if not given. Raises BadInput."""
+    """Parses the seconds between two checks from `5s` or a number, or returns None. Raises BadInput."""
     if value in (None, ""):
         return None
-    if not CHECK_INTERVALS[0] <= (pace := _seconds(value)) <= CHECK_INTERVALS[1]:
+    if not CHECK_INTERVALS[0] <= (pace := _parse_seconds(value)) <= CHECK_INTERVALS[1]:
         raise BadInput([Problem("look_every", f"{value!r} is not between 1s and 1h. Example: 5s")])
     return pace
 
@@ -162,20 +165,20 @@ def _check_interval(value: object) -> float | None:
 def _max_lag(value: object) -> float | None:
     if value in (None, ""):
         return None
-    if not _LAGS[0] <= (seconds := _seconds(value)) <= _LAGS[1]:
+    if not _LAGS[0] <= (seconds := _parse_seconds(value)) <= _LAGS[1]:
         raise BadInput([Problem("max_lag", "Enter a duration from 1s to 30d, for example 30s.")])
     return seconds
 
 
-def _seconds(value: object) -> float:
-    """Negative for what is neither a number nor a duration."""
+def _parse_seconds(value: object) -> float:
+    """Returns a number or a duration as seconds, and -1 for anything else."""
     try:
         return float(value) if isinstance(value, int | float) else float(units.parse(value, "duration"))
     except ValueError:
         return -1.0
 
 
-def _threshold(key: str, data: Mapping[Any, Any]) -> int | None:
+def _read_threshold(key: str, data: Mapping[Any, Any]) -> int | None:
     value = data.get(key)
     if value in (None, ""):
         return None

@@ -66,7 +66,7 @@ def with_places(keys: Keys, document: Json, environment: str) -> Keys:
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def follow(document: Json, keys: Keys, *, marks_lost: bool = False) -> Followed:
-    """Gives each service and node its present name.
+    """Returns the document with the present name of each service and node.
 
     One that is gone keeps its name. It gets the mark of `deleted` with `marks_lost`, or if the document now
     needs that name for another one.

@@ -26,7 +26,7 @@ UNSEEN: Json = {"up": None, "failing": False, "leads": None, "seen_at": None, "a
 def store(
     described: EngineTarget, own: OwnFields, instance: Target | None, by: str, former_names: Mapping[str, str]
 ) -> Target:
-    """`former_names` are those that a form knows of the nodes, by their new names."""
+    """Saves a service with its nodes and dependencies. `former_names` maps new node names to old ones."""
     environment, _ = Environment.objects.get_or_create(name=described.environment)
     target = instance or Target(created_by=by)
     target.name, target.kind, target.description = described.name.strip(), described.kind, own["description"]
@@ -69,7 +69,7 @@ def store(
 
 
 def _store_dependencies(target: Target, described: EngineTarget, own: OwnFields) -> None:
-    """Those that the user may not see stay as they are."""
+    """Saves the dependencies that the document names. Those that the user may not see stay."""
     if not (own["names_needed"] or own["names_optional"]):
         return
     named = list(own["needed"].values())
@@ -94,7 +94,7 @@ def _store_node(target: Target, row: Node | None, node: EngineNode, position: in
     if row.pk and replace(row.to_engine(), zone=node.zone, machine=node.machine) != node:
         for field, value in UNSEEN.items():
             setattr(row, field, value)
-    _fill(row, node, position)
+    _copy_node_fields(row, node, position)
     if target.selector and not row.is_zone_corrected:
         row.read_zone = node.zone
     placement.set_place(row, node.zone, node.machine)
@@ -109,7 +109,7 @@ def _store_node(target: Target, row: Node | None, node: EngineNode, position: in
     return []
 
 
-def _fill(row: Node, node: EngineNode, position: int) -> None:
+def _copy_node_fields(row: Node, node: EngineNode, position: int) -> None:
     if (row.address, row.upstream) != (node.address, node.upstream):
         row.addressed_at = timezone.now()
     row.address, row.upstream, row.position = node.address, node.upstream, position
@@ -125,7 +125,7 @@ def store_found(target: Target, nodes: Sequence[EngineNode]) -> None:
     with transaction.atomic():
         for i, node in enumerate(nodes):
             row = known.pop(node.name, None) or Node(target=target, name=node.name)
-            _fill(row, node, i)
+            _copy_node_fields(row, node, i)
             placement.follow_reading(row, node.zone, node.machine)
             row.save()
         for gone in known.values():
@@ -139,5 +139,5 @@ def _is_current(row: Node, found: EngineNode) -> bool:
 
 
 def _forget_prefetched(target: Target) -> None:
-    """The nodes and dependencies are read again when they are next used."""
+    """Clears the prefetched nodes and dependencies, so that they are read again."""
     vars(target)["_prefetched_objects_cache"] = {}

@@ -26,7 +26,7 @@ def problems_of_two_logins(nodes: object, connection: object) -> list[Problem]:
     return [
         Problem(f"connection.{key}", f"The URL of a node has another {key}. Remove one of the two.")
         for key, value in _settings_of_urls(nodes, connection).items()
-        if key in LOGIN and connection.get(key) and _sealed(value) != _sealed(connection[key])
+        if key in LOGIN and connection.get(key) and _seal_as_text(value) != _seal_as_text(connection[key])
     ]
 
 
@@ -34,5 +34,5 @@ def _settings_of_urls(nodes: object, connection: Mapping[str, object]) -> Json:
     return expand_urls(nodes, "nodes", [], has_password=bool(connection.get("password")))[2]
 
 
-def _sealed(value: object) -> str:
+def _seal_as_text(value: object) -> str:
     return credentials.seal(str(value))

@@ -52,7 +52,7 @@ class Reader:
         if not isinstance(value, dict | list | tuple):
             return value
         if is_object(kind):
-            return self._object(kind, value, is_hidden) if isinstance(value, dict) else None
+            return self._read_object(kind, value, is_hidden) if isinstance(value, dict) else None
         if not (inner := typing.get_args(kind)):
             return value
         if isinstance(kind, UnionType) or typing.get_origin(kind) in (typing.Union, typing.Annotated):
@@ -61,8 +61,8 @@ class Reader:
             return {key: self.read(inner[-1], item, is_hidden=is_hidden) for key, item in value.items()}
         return [self.read(inner[0], item, is_hidden=is_hidden) for item in value]
 
-    def _object(self, kind: type, stored: Json, is_hidden: bool) -> Json:
-        """A required field that is withheld stays as an empty value, so that the object still loads."""
+    def _read_object(self, kind: type, stored: Json, is_hidden: bool) -> Json:
+        """Returns the object's allowed fields. A withheld required one stays empty, so that it still loads."""
         listed = self.table.get(kind) or Fields()
         allowed = listed.public if self.is_anonymous else listed.all
         if service := stored.get("service"):

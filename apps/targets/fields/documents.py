@@ -20,7 +20,7 @@ TEXTS = Fields(
 )
 
 
-def only(fields: Fields, part: Json) -> Json:
+def keep_public_keys(fields: Fields, part: Json) -> Json:
     return {key: value for key, value in part.items() if key in fields.anyone}
 
 
@@ -29,8 +29,8 @@ def is_text(parameter: Parameter) -> bool:
 
 
 def hidden_fault(step: Json) -> Json:
-    """A fault on a hidden service. Its required parameters stay, or the document would not load."""
-    shown = only(OF_A_STEP, step)
+    """Redacts a fault on a hidden service. Its required parameters stay, or the document would not load."""
+    shown = keep_public_keys(OF_A_STEP, step)
     for kind in (key for key in step if key in faults.REGISTRY):
         known = parameters(faults.REGISTRY.get(kind))
         harmless = {one.name for one in known if one.required or not is_text(one)}

@@ -66,7 +66,7 @@ class ConnectionSections(forms.Form):
 
     @property
     def connection_groups(self) -> list[tuple[str, list[forms.BoundField], bool]]:
-        """The title and the fields of each section of the connection, and whether it is shown open."""
+        """Returns the title and fields of each section of the connection, and whether it is shown open."""
         rest = {field.name.removeprefix("connection-"): field for field in self.connection_fields}
         groups = {
             title: [rest.pop(name) for name in names.split()] for title, names in _CONNECTION_GROUPS.items()

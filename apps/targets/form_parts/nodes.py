@@ -21,7 +21,7 @@ class UrlInput(forms.TextInput):
     """Seals the password of a URL when the form is shown again, so that the page never contains it."""
 
     def format_value(self, value: object) -> str | None:
-        text: str | None = super().format_value(urls.sealed(value) if isinstance(value, str) else value)
+        text: str | None = super().format_value(urls.seal_secrets(value) if isinstance(value, str) else value)
         return text
 
 
@@ -81,9 +81,9 @@ class NodeForm(forms.Form):
 
     @property
     def groups(self) -> list[tuple[str, str, list[forms.BoundField]]]:
-        """For each driver: its name, its summary and its fields.
+        """Returns each driver's name, summary and fields. A known node shows only those of its own driver.
 
-        A known node shows only its own. The page copies the fields of another from the blank row.
+        The page copies the fields of another driver from the blank row.
         """
         own = self["control"].value()
         shown = {d: names for d, names in self.parameters.items() if d == own or not (own or self.initial)}

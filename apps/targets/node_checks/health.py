@@ -8,10 +8,10 @@ from engine.inspection import probe_for
 
 
 def context(target: Target) -> dict[str, object]:
-    """The context of `targets/service_page/_health.html`."""
+    """Returns the context of `targets/service_page/_health.html`."""
     dependencies, callers = list(target.depends_on.all()), list(target.needed_by.all())
     prefetch_related_objects([*dependencies, *callers], "nodes")
-    service, facts = target.to_engine(), kinds.of(target.kind)
+    service, facts = target.to_engine(), kinds.facts_of(target.kind)
     # Among more nodes, a sharded store has further primaries, and monitoring records only one.
     has_replicas = facts.replicator and target.leader and (facts.stays_leader or len(service.nodes) == 2)
     return {

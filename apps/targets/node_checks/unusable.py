@@ -13,17 +13,22 @@ MAX_NAMED = 10  # services in one line
 
 
 def warnings() -> list[str]:
-    """One line for each cause. It reads only columns that each release has: the start asks before it migrates."""
+    """Returns a line for each reason why no run can start on some services.
+
+    It reads only columns that each release has, since the dashboard asks before it migrates.
+    """
     services: dict[str, dict[str, None]] = {}
     rows = Node.objects.exclude(control="").order_by("target__name")
     columns = ("target__name", "name", "address", "control", "control_params")
     for service, name, address, control, params in rows.values_list(*columns).iterator():
-        for why in _why_not(EngineNode(name, address, control=control, control_params=params)):
+        for why in _why_driver_unusable(EngineNode(name, address, control=control, control_params=params)):
             services.setdefault(why, {})[service] = None
-    return [f"No run can start on {_named(list(names))}: {why}." for why, names in services.items()]
+    return [
+        f"No run can start on {_join_first_names(list(names))}: {why}." for why, names in services.items()
+    ]
 
 
-def _why_not(node: EngineNode) -> Iterator[str]:
+def _why_driver_unusable(node: EngineNode) -> Iterator[str]:
     try:
         problems = rights.problems(privileges_of(node, "driver"), by="")
     except BadInput as error:
@@ -31,6 +36,6 @@ def _why_not(node: EngineNode) -> Iterator[str]:
     return (problem.message.rstrip(".") for problem in problems)
 
 
-def _named(names: list[str]) -> str:
+def _join_first_names(names: list[str]) -> str:
     more = len(names) - MAX_NAMED
     return join([*names[:MAX_NAMED], f"{more} more"] if more > 0 else names)

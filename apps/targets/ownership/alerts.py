@@ -10,9 +10,9 @@ from apps.targets.names import keys_in
 from engine.alerts import Labels, Subject
 
 
-def _subject(service: Target) -> Subject:
+def _alert_subject(service: Target) -> Subject:
     nodes = [node.to_engine().to_dict() for node in service.nodes.all()]
-    return Subject.of({"name": service.name, "selector": service.selector, "nodes": nodes})
+    return Subject.from_service({"name": service.name, "selector": service.selector, "nodes": nodes})
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
@@ -20,7 +20,7 @@ def namesake_filter(target: Target) -> Callable[[Labels], bool]:
     """Returns a test of whether an alert is about a namesake in another environment, by its label `environment` or `env`."""
     rows = Target.objects.filter(pk__in=qualified_names(Target)).select_related("environment")
     own = keys_in(target.environment.name, [row.name for row in rows]).values()
-    others = [(row.environment.name, _subject(row)) for row in rows if row.pk not in own]
+    others = [(row.environment.name, _alert_subject(row)) for row in rows if row.pk not in own]
 
     def is_of_namesake(labels: Labels) -> bool:
         environment = labels.get("environment") or labels.get("env")
@@ -38,7 +38,7 @@ def alert_filter(target: Target) -> Callable[[Labels], bool]:
         own = set(keys_in(target.environment.name).values())
         rows = sorted(Target.objects.prefetch_related("nodes"), key=lambda row: row.pk in own)
         by_name = {row.name: row for row in rows}  # the later of two with one name counts
-        subjects = {name: _subject(row) for name, row in by_name.items()}
+        subjects = {name: _alert_subject(row) for name, row in by_name.items()}
         names = {name for name, row in by_name.items() if row.pk in unseen}
         teams = {team.name.lower() for team in Team.objects.all() if team.pk != target.team_id}
 

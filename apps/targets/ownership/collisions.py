@@ -5,13 +5,16 @@ from typing import NamedTuple
 
 from apps.targets.models import Target
 from apps.targets.ownership import footprints
-from apps.targets.ownership.survey import Claim, Survey, stored
+from apps.targets.ownership.survey import Claim, Survey, services_of_all_teams
 from engine.host.footprints import Footprint
 from engine.host.process_tracking import host_snapshot
 
 
 class Collision(NamedTuple):
-    """`second` was added later, and its runs are refused. So are those of `first`, unless `first_keeps`."""
+    """Two teams' services that lead to the same thing. Runs on `second`, the later one, are refused.
+
+    So are those on `first`, unless `first_keeps`.
+    """
 
     first: Target
     second: Target
@@ -32,12 +35,12 @@ def is_trespass(row: Target, footprint: Footprint, rival: Claim) -> bool:
 
 
 def collisions() -> list[Collision]:
-    """Returns each pair once, with the oldest service first."""
+    """Returns each pair of services of different teams that lead to the same thing, the oldest first."""
     if len(Target._base_manager.order_by().values("team").distinct()) < 2:
         return []
     with host_snapshot.taken():
-        claims = Survey().claims(sorted(stored(), key=lambda row: row.created_at))
-        pairs = ((claims[a], claims[b]) for a, b in _overlapping(claims))
+        claims = Survey().claims(sorted(services_of_all_teams(), key=lambda row: row.created_at))
+        pairs = ((claims[a], claims[b]) for a, b in _overlapping_pairs(claims))
         return [
             Collision(a.row, b.row, not any(is_trespass(a.row, node, b) for node in a.nodes))
             for a, b in pairs
@@ -45,8 +48,8 @@ def collisions() -> list[Collision]:
         ]
 
 
-def _overlapping(claims: list[Claim]) -> list[tuple[int, int]]:
-    """Returns pairs of indexes. It looks names up, since a thousand services make half a million pairs."""
+def _overlapping_pairs(claims: list[Claim]) -> list[tuple[int, int]]:
+    """Returns the index pairs of claims that overlap. It uses a lookup, as there may be half a million pairs."""
     wholes = [Footprint.union(claim.nodes) for claim in claims]
     owners = defaultdict(list)
     for i, whole in enumerate(wholes):

@@ -10,7 +10,7 @@ from django.db import DatabaseError, connection
 from apps.targets.models import Target
 from apps.targets.ownership import footprints
 from apps.targets.ownership.collisions import is_trespass
-from apps.targets.ownership.survey import Survey, stored
+from apps.targets.ownership.survey import Survey, services_of_all_teams
 from engine.errors import Refused
 from engine.host.footprints import Footprint
 from engine.host.process_tracking import host_snapshot
@@ -19,10 +19,10 @@ from engine.target import Target as EngineTarget
 
 
 class RunGuard:
-    """`permit_fault` and `permit_reading` for `engine.run.runner.run`. `name` is that of the target in the run."""
+    """Keeps a run away from other teams' nodes. `name` is that of the target in the run."""
 
     def __init__(self, target: Target, name: str) -> None:
-        self._rows = stored()
+        self._rows = services_of_all_teams()
         self._target, self._name = target, name
         self._by_name = {(row.environment.name, row.name): row for row in self._rows}
         self._by_name[target.environment.name, name] = target
@@ -35,17 +35,17 @@ class RunGuard:
         """Raises Refused if one of its nodes is another team's now."""
         with self._lock, host_snapshot.taken():
             found = self._resolve(service, service.nodes)
-            self._judge(service, found)
+            self._decide_ownership(service, found)
         for node, footprint in zip(service.nodes, found, strict=True):
             self._refuse_foreign(service, node, footprint)
 
     def permit_reading(self, service: EngineTarget, node: Node) -> None:
-        """As `permit_fault`. Collectors ask often, so the other services are resolved only if the node has changed."""
+        """Raises Refused if the node is another team's. It resolves the others only if the node has changed."""
         with host_snapshot.taken():
             (footprint,) = self._resolve(service, [node])
             with self._lock:
                 if (service.environment, service.name, footprint) not in self._is_foreign:
-                    self._judge(service, [footprint, *self._resolve(service, service.nodes)])
+                    self._decide_ownership(service, [footprint, *self._resolve(service, service.nodes)])
         self._refuse_foreign(service, node, footprint)
 
     def _refuse_foreign(self, service: EngineTarget, node: Node, footprint: Footprint) -> None:
@@ -54,9 +54,11 @@ class RunGuard:
             raise Refused(why, "Correct the node, or ask an administrator.")
 
     def _resolve(self, service: EngineTarget, nodes: Sequence[Node]) -> list[Footprint]:
-        return footprints.of_nodes(replace(service, nodes=tuple(nodes)), site="")  # where the run acts
+        return footprints.footprints_of_nodes(
+            replace(service, nodes=tuple(nodes)), site=""
+        )  # where the run acts
 
-    def _judge(self, service: EngineTarget, found: Sequence[Footprint]) -> None:
+    def _decide_ownership(self, service: EngineTarget, found: Sequence[Footprint]) -> None:
         self._reload()
         name = service.environment, service.name
         known = self._by_name.get(name, self._target) if service.name == self._name else self._by_name[name]
@@ -68,6 +70,6 @@ class RunGuard:
     def _reload(self) -> None:
         # A run outlives a restart of the database, with the services that it knew.
         with suppress(DatabaseError):
-            self._rows = stored()
+            self._rows = services_of_all_teams()
         if threading.current_thread() is not self._thread:
             connection.close()  # the engine's threads know nothing of Django

@@ -29,7 +29,7 @@ class Claim(NamedTuple):
     entry: Footprint
 
 
-def stored() -> list[Target]:
+def services_of_all_teams() -> list[Target]:
     """Returns the services of all teams, with all that a survey reads of them."""
     with everything():
         return list(complete().select_related("team"))
@@ -43,7 +43,7 @@ class Survey:
         self._late: dict[int, Claim] = {}
 
     def claims(self, rows: Sequence[Target]) -> list[Claim]:
-        """Call it within a snapshot of the host, which its threads share."""
+        """Returns what each service resolves to. Call it within a snapshot of the host, which its threads share."""
         with everything():
             services = {row: row.to_engine() for row in rows}
         processes.holders()  # else each thread would read all processes
@@ -55,13 +55,15 @@ class Survey:
                 self._late[row.pk] = earlier.result()
             asked[row.pk] = pool.submit(copy_context().run, _resolve, row, services[row])
         pool.shutdown(wait=False)
-        _wait(future for key, future in asked.items() if key not in self._slow)
+        _wait_while_answering(future for key, future in asked.items() if key not in self._slow)
         self._slow |= {key: future for key, future in asked.items() if key in self._slow or not future.done()}
         known = self._late | {key: future.result() for key, future in asked.items() if future.done()}
-        return [known[r.pk]._replace(row=r) if r.pk in known else _as_spelled(r, services[r]) for r in rows]
+        return [
+            known[r.pk]._replace(row=r) if r.pk in known else _claim_as_spelled(r, services[r]) for r in rows
+        ]
 
 
-def _wait(futures: Iterable[Future[Claim]]) -> None:
+def _wait_while_answering(futures: Iterable[Future[Claim]]) -> None:
     pending = set(futures)
     while done := wait(pending, PATIENCE, FIRST_COMPLETED).done:
         pending -= done
@@ -73,12 +75,16 @@ def _is_remote(service: EngineTarget) -> bool:
 
 def _resolve(row: Target, service: EngineTarget) -> Claim:
     try:
-        return Claim(row, footprints.of_nodes(service, row.site, find=True), footprints.of_entry(service))
+        return Claim(
+            row,
+            footprints.footprints_of_nodes(service, row.site, find=True),
+            footprints.footprint_of_entry(service),
+        )
     except Exception:  # a strange answer to one team's driver must not stop the runs of all others
         log.exception("the nodes of %s could not be resolved", row.name)
-        return _as_spelled(row, service)
+        return _claim_as_spelled(row, service)
 
 
-def _as_spelled(row: Target, service: EngineTarget) -> Claim:
-    nodes = [footprints.as_spelled(node, row.site) for node in service.nodes]
-    return Claim(row, nodes, footprints.of_entry(service, look_up=False))
+def _claim_as_spelled(row: Target, service: EngineTarget) -> Claim:
+    nodes = [footprints.footprint_as_spelled(node, row.site) for node in service.nodes]
+    return Claim(row, nodes, footprints.footprint_of_entry(service, look_up=False))

@@ -9,10 +9,10 @@ TONES = ("teal", "blue", "brown", "rose", "olive", "cyan", "slate")
 
 
 def tone(key: int) -> str:
-    """Services that were added together get different colors, and keep them when they are renamed."""
+    """Returns the service's color by its key, so that neighbors differ and a rename changes nothing."""
     return TONES[key % len(TONES)]
 
 
 def tones(beside: Target, names: Collection[str] | None = None) -> dict[str, str]:
-    """By their names in the environment of `beside`, of those that the reader sees."""
+    """Returns the colors of the visible services, by their names in the environment of `beside`."""
     return {name: tone(key) for name, key in keys_in(beside.environment.name, names).items()}

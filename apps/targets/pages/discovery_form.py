@@ -49,8 +49,8 @@ class DiscoveryForm(forms.Form):
                 self._add(f"merge-{i}", f"Merge {name}", field)
 
     @classmethod
-    def offering(cls, offers: Sequence[discovery.Offer]) -> "DiscoveryForm":
-        """The largest application comes first. Callers stand above their dependencies, and workers and Sentinels last."""
+    def from_offers(cls, offers: Sequence[discovery.Offer]) -> "DiscoveryForm":
+        """Builds the table, the largest application first. Callers stand above dependencies, and workers last."""
         position = {offer.name: (_is_auxiliary(offer), -i) for i, offer in enumerate(offers)}
         return cls(
             [
@@ -61,8 +61,8 @@ class DiscoveryForm(forms.Form):
         )
 
     @classmethod
-    def submitted(cls, data: QueryDict) -> "DiscoveryForm":
-        """Raises BadSignature."""
+    def from_post(cls, data: QueryDict) -> "DiscoveryForm":
+        """Rebuilds the form from the signed rows that the page has sent back. Raises BadSignature."""
         return cls(signing.loads(data.get("found", ""), salt=__name__), data)
 
     @property
@@ -90,13 +90,13 @@ class DiscoveryForm(forms.Form):
         nearest = sorted(others, key=lambda i: abs(i - row))[:MAX_MERGE_CHOICES]
         return [(i, f"Merge into {self.new[i]['name']}") for i in sorted(nearest)]
 
-    def _destinations(self) -> dict[int, int]:
-        """For each selected row, the row whose service gets its nodes."""
+    def _merge_targets(self) -> dict[int, int]:
+        """Returns, for each selected row, the row whose service gets its nodes."""
         merged = {i: self.cleaned_data.get(f"merge-{i}") for i in self.selected}
         return {i: i if into is None else into for i, into in merged.items()}
 
     def clean(self) -> dict[str, Any]:
-        if not (destinations := self._destinations()):
+        if not (destinations := self._merge_targets()):
             raise forms.ValidationError("Select at least one service.")
         registered, used = set(Target._base_manager.values_list("name", flat=True)), set[str]()
         for i, into in destinations.items():
@@ -113,14 +113,14 @@ class DiscoveryForm(forms.Form):
         return self.cleaned_data
 
     def documents(self) -> list[Json]:
-        """The input of `discovery.add`, with the top row last. Dependencies follow renames and merges."""
-        destinations = self._destinations()
+        """Returns the documents for `discovery.add`, the top row last. Dependencies follow renames and merges."""
+        destinations = self._merge_targets()
         names = {service["name"]: "" for service in self.new.values()}
         names |= {self.new[i]["name"]: self.cleaned_data[f"name-{into}"] for i, into in destinations.items()}
-        documents = [_combined([one["service"]], names) for one in self.found if one["registered"]]
+        documents = [_merge_services([one["service"]], names) for one in self.found if one["registered"]]
         for row in sorted(set(destinations.values()), reverse=True):
             merged = [self.new[i] for i, into in destinations.items() if into == row != i]
-            documents.append(_combined([self.new[row], *merged], names) | team_choice.chosen(self))
+            documents.append(_merge_services([self.new[row], *merged], names) | team_choice.chosen(self))
         return documents
 
 
@@ -142,7 +142,10 @@ def _why_not_name(name: str, registered: set[str], used: set[str]) -> str:
 
 
 def _can_merge(one: Json, other: Json) -> bool:
-    """A web server is no node of its backend. Pods need their selector, which finds only one workload."""
+    """Returns whether two discovered services can be nodes of one service.
+
+    A web server is not a node of its backend. Pods need their selector, which finds only one workload.
+    """
     has_pods = any("kubernetes" in service.get("selector", ()) for service in (one, other))
     are_linked = one["name"] in other.get("depends_on", ()) or other["name"] in one.get("depends_on", ())
     if one.get("connection", {}).get("sentinel") != other.get("connection", {}).get("sentinel"):
@@ -150,8 +153,8 @@ def _can_merge(one: Json, other: Json) -> bool:
     return one["kind"] == other["kind"] and not has_pods and not (are_linked and one["kind"] == "http")
 
 
-def _combined(services: Sequence[Json], names: Mapping[str, str]) -> Json:
-    """The first service with the nodes and dependencies of all. `names` has the new names, and "" for skipped rows."""
+def _merge_services(services: Sequence[Json], names: Mapping[str, str]) -> Json:
+    """Returns the first service with the nodes and dependencies of all. `names` has new names, "" if skipped."""
     first = services[0]
     name = names.get(first["name"], first["name"])
     called = (names.get(other, other) for service in services for other in service.get("depends_on", ()))
@@ -164,7 +167,7 @@ def _combined(services: Sequence[Json], names: Mapping[str, str]) -> Json:
 
 
 def _renamed_nodes(services: Sequence[Json], name: str) -> list[Json]:
-    """Nodes that are named after their service follow its new name."""
+    """Returns the nodes of all these services. Those named after their service get its new name."""
     stem = slugify(name)[: MAX_NAME // 2] or "node"
     listed = [(service["name"], node) for service in services for node in service["nodes"]]
     nodes: dict[str, Json] = {}

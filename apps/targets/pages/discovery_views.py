@@ -46,8 +46,8 @@ def index(request: HttpRequest) -> HttpResponse:
             error = capitalize(str(replace(refusal.problems[0], where="")))
     else:
         found = inspection.discover()
-    table = DiscoveryForm.offering(discovery.offers(found.services))
-    sealed = urls.sealed(text) if urls.is_url(text) else secrets.seal_typed_text(text)
+    table = DiscoveryForm.from_offers(discovery.offers(found.services))
+    sealed = urls.seal_secrets(text) if urls.is_url(text) else secrets.seal_typed_text(text)
     context = {"table": table, "problems": found.problems, "text": sealed, "error": error}
     context["clients"] = extras.missed_since(began)
     template = "targets/discovery/_discovered.html" if request.htmx else "targets/discovery.html"
@@ -83,7 +83,7 @@ def add(request: HttpRequest) -> HttpResponse:
 
 def _add_selected(request: HttpRequest) -> HttpResponse:
     try:
-        table = DiscoveryForm.submitted(request.POST)
+        table = DiscoveryForm.from_post(request.POST)
     except BadSignature:
         messages.error(request, "No service was added: the list is out of date. Select the services again.")
         return redirect("targets:add")
@@ -170,7 +170,7 @@ class Incomplete(forms.Form):
         problems = error.problems if isinstance(error, BadInput) else ()
         fields = [p.where.split(".")[1] for p in problems if p.where.startswith("connection.")]
         connection = document.get("connection") or {}
-        kind = kinds.of(str(document.get("kind")))
+        kind = kinds.facts_of(str(document.get("kind")))
         self.needs_user = "user" in fields or kind.has_users
         if not {*fields, *connection}.isdisjoint(SIGN_IN):  # a wrong user or database may give any error
             fields = [*SIGN_IN, *(["database"] if kind.has_databases else []), *fields]

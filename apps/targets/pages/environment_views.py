@@ -16,7 +16,7 @@ from apps.targets.models import Environment
 from engine.errors import BadInput
 from engine.faults import REGISTRY as FAULTS
 from engine.formats import units
-from engine.target import share_of_nodes
+from engine.target import parse_share_of_nodes
 
 
 class EnvironmentForm(forms.ModelForm):
@@ -57,7 +57,7 @@ class EnvironmentForm(forms.ModelForm):
 
     def clean_max_down(self) -> float:
         try:
-            return share_of_nodes(self.cleaned_data["max_down"])
+            return parse_share_of_nodes(self.cleaned_data["max_down"])
         except BadInput as error:
             raise forms.ValidationError(error.problems[0].message) from None
 
@@ -91,7 +91,7 @@ def edit(request: HttpRequest, pk: int) -> HttpResponse:
     status = 400 if form.is_bound else 200
     if form.is_valid():
         try:
-            with versions.saving(environment, versions.sent_by(request)):
+            with versions.lock_unless_stale(environment, versions.posted_version(request)):
                 form.save()
         except versions.Stale:
             status = 409

@@ -21,7 +21,7 @@ class Row(NamedTuple):
 
     @property
     def nodes(self) -> list[Node]:
-        """Those that are not up come first, then the leader."""
+        """Returns the few nodes to name: those that are not up first, then the leader."""
         return sorted(self.target.nodes.all(), key=lambda node: (node.up is not False, not node.leads))[
             :MAX_NODES
         ]
@@ -42,17 +42,19 @@ class Group(NamedTuple):
 def context(asked: QueryDict) -> dict[str, object]:
     services = list(Target.objects.values_list("pk", "name", "kind"))
     names, kinds = {key: name for key, name, _ in services}, {key: kind for key, _, kind in services}
-    homes = _homes(applications(names, kinds))
+    homes = _home_applications(applications(names, kinds))
     q = paging.search_text(asked.get("q", ""))
-    keys = sorted(_matching(q, homes) if q else names, key=lambda key: _position(key, homes.get(key), names))
+    keys = sorted(
+        _matching_keys(q, homes) if q else names, key=lambda key: _sort_key(key, homes.get(key), names)
+    )
     listing = paging.Listing(Paginator(keys, paging.PAGE_SIZE).get_page(asked.get("page")), q, {})
     found = Target.objects.select_related("environment").prefetch_related("nodes").in_bulk(listing.rows)
     targets = [found[key] for key in listing.rows if key in found]
     return {"listing": listing, "targets": targets, "groups": list(_groups(targets, homes, names))}
 
 
-def _homes(found: list[Application]) -> dict[int, Application]:
-    """A shared service goes to an application of its own project, and there to the largest."""
+def _home_applications(found: list[Application]) -> dict[int, Application]:
+    """Returns the application under which each service is listed: the largest one of its own project."""
     homes: dict[int, Application] = {}
     for application in sorted(found, key=lambda one: (-len(one.labels), one.label)):
         for key in application.labels if len(application.labels) > 1 else ():
@@ -61,13 +63,13 @@ def _homes(found: list[Application]) -> dict[int, Application]:
     return homes
 
 
-def _matching(q: str, homes: dict[int, Application]) -> set[int]:
+def _matching_keys(q: str, homes: dict[int, Application]) -> set[int]:
     keys = set(paging.matching(Target.objects.all(), q, *SEARCHED).values_list("pk", flat=True))
     return keys | {key for key, application in homes.items() if application.matches(q)}
 
 
-def _position(key: int, home: Application | None, names: dict[int, str]) -> tuple[bool, str, int, bool, str]:
-    """Applications by name, each with its entry first, and then the other services."""
+def _sort_key(key: int, home: Application | None, names: dict[int, str]) -> tuple[bool, str, int, bool, str]:
+    """Sorts applications by name, each with its entry first, and then the services without one."""
     if home is None:
         return True, "", 0, False, names[key].casefold()
     return False, home.label.casefold(), home.entry, key != home.entry, home.labels[key].casefold()

@@ -15,10 +15,13 @@ from engine.formats.json_object import Json
 
 @require_http_methods(["GET", "HEAD", "POST"])
 def offers(request: HttpRequest, pk: int) -> HttpResponse:
-    """A POST adds one `call` or `all`, or clears the list. `login` says that a login is given, or declined."""
+    """Shows the calls that were seen but are not on the map. A POST adds one `call` or `all`, or clears them.
+
+    `login` says that a login is given, or declined.
+    """
     target = get_object_or_404(Target.objects.select_related("environment", "team"), pk=pk)
     if request.method != "POST":
-        return part(request, target)
+        return render_offers(request, target)
     context: dict[str, object] = {}
     if id := request.POST.get("call") or request.POST.get("asked"):
         given = {name: value for name in LOGIN if (value := request.POST.get(f"call-{name}"))}
@@ -26,26 +29,26 @@ def offers(request: HttpRequest, pk: int) -> HttpResponse:
         try:
             calls.add(target, id, request.user, login)
         except EngineError as error:
-            context = _refusal(target, id, error, given)
+            context = _refusal_context(target, id, error, given)
     elif request.POST.get("all"):
         context = {"errors": calls.add_all(target, request.user)}
     elif request.POST.get("clear"):
         seen_calls.forget_unlisted(target)
-    return part(request, target, context, has_changed=True)
+    return render_offers(request, target, context, has_changed=True)
 
 
-def _refusal(target: Target, id: str, error: EngineError, given: Json) -> dict[str, object]:
-    """Asks for a login where that is what the new service lacks."""
+def _refusal_context(target: Target, id: str, error: EngineError, given: Json) -> dict[str, object]:
+    """Returns the context that shows the error, and asks for a login if the new service lacks one."""
     call = next((call for call in calls.offers(target) if call.id == id), None)
     if not (call and call.called.document and (given or calls.needs_login(error))):
         return {"errors": [str(error)]}
     known = {**call.called.document.get("connection", {}), **given}
-    names = LOGIN if kinds.of(call.called.document["kind"]).has_databases else LOGIN[:2]
+    names = LOGIN if kinds.facts_of(call.called.document["kind"]).has_databases else LOGIN[:2]
     fields = [(name, "" if name == "password" else known.get(name, "")) for name in names]
     return {"asked": call, "fields": fields, "errors": [str(error)] if given else []}
 
 
-def part(
+def render_offers(
     request: HttpRequest,
     target: Target,
     context: dict[str, object] | None = None,

@@ -18,7 +18,7 @@ from engine.formats.json_object import Json
 from engine.inspection.dependencies import call_learning
 from engine.inspection.discovery import free_name
 from engine.target import Target as EngineTarget
-from engine.target import identity, split_address
+from engine.target import normalize_address, split_address
 
 KEPT = 30 * 86400  # seconds after a call was last seen
 MAX_CALLS = 200
@@ -27,7 +27,7 @@ FOREIGN = "a service of another team"
 
 @dataclass(frozen=True)
 class End:
-    """A service that the reader sees, one that could be added, or with neither one of another team."""
+    """One end of a call: a visible service (`row`), one to add (`document`), or else another team's."""
 
     id: str
     name: str = FOREIGN
@@ -63,7 +63,7 @@ class Call:
 
     @property
     def is_on_this_host(self) -> bool:
-        """A plain host and port never is: a tunnel may lead to a third party."""
+        """Returns whether both ends are known to run here. A plain address never is: it may be a tunnel."""
         return all(end.is_found or (end.row and end.row.local) for end in (self.caller, self.called))
 
     @property
@@ -83,14 +83,14 @@ class Call:
 @transaction.atomic
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def store(target: Target, learnt: call_learning.Learnt) -> None:
-    """Keeps the earlier calls, since other traffic shows other calls."""
+    """Adds the calls that were just seen to the service's earlier ones, since other traffic shows other calls."""
     keys = {name: key for key, name in distinct_names(target.environment.name).items()}
     found = {one.service.name: one for one in learnt.found}
 
-    def end(name: str) -> Json:
+    def describe_end(name: str) -> Json:
         if one := found.get(name):
             return {"document": {**one.document(), "depends_on": []}, "about": one.about}
-        return {"key": keys[name]} if name in keys else {"document": _without_driver(name)}
+        return {"key": keys[name]} if name in keys else {"document": _document_for_address(name)}
 
     def exists(name: str) -> bool:
         """A service may have been deleted or renamed while its calls were watched."""
@@ -102,8 +102,8 @@ def store(target: Target, learnt: call_learning.Learnt) -> None:
     now = time.time()
     new = [
         {
-            "caller": end(d.caller),
-            "called": end(d.name),
+            "caller": describe_end(d.caller),
+            "called": describe_end(d.name),
             "address": d.address,
             "over_socket": d.over_socket,
             "is_worker": d.is_worker,
@@ -115,22 +115,22 @@ def store(target: Target, learnt: call_learning.Learnt) -> None:
     rows = Target.objects.filter(pk=target.pk)
     stored = rows.select_for_update().values_list("seen_calls", flat=True).first() or {}
     owners = discovery.service_ids_by_identity()
-    calls = {_ids(call, owners): call for call in (*_current(stored), *new)}
+    calls = {_end_ids(call, owners): call for call in (*_recent_calls(stored), *new)}
     target.seen_calls = {"calls": list(calls.values())[-MAX_CALLS:], "notes": list(learnt.notes), "at": now}
     rows.update(seen_calls=target.seen_calls)
 
 
 def forget_unlisted(target: Target) -> None:
-    """For calls that the service no longer makes. The listed ones still tell which go over a Unix socket."""
+    """Forgets the seen calls that are not on the map. The others still tell which use a Unix socket."""
     listed = {(call.caller.id, call.called.id) for call in calls(target) if call.is_listed}
     owners = discovery.service_ids_by_identity()
-    kept = [call for call in _current(target.seen_calls) if _ids(call, owners) in listed]
+    kept = [call for call in _recent_calls(target.seen_calls) if _end_ids(call, owners) in listed]
     target.seen_calls |= {"calls": kept}
     Target.objects.filter(pk=target.pk).update(seen_calls=target.seen_calls)
 
 
-def _without_driver(address: str) -> Json:
-    """It may be a third party's, so monitoring only connects, and seldom."""
+def _document_for_address(address: str) -> Json:
+    """Returns a service for a plain address. It may be a third party's, so monitoring seldom connects."""
     host, port = split_address(address)
     is_named = host[-1].isalpha() and ":" not in host
     return {
@@ -142,31 +142,31 @@ def _without_driver(address: str) -> Json:
     }
 
 
-def _current(stored: Json) -> list[Json]:
+def _recent_calls(stored: Json) -> list[Json]:
     return [call for call in stored.get("calls", ()) if call["at"] > time.time() - KEPT]
 
 
-def _ids(call: Json, owners: dict[str, int]) -> tuple[str, str]:
-    return _id(call["caller"], owners), _id(call["called"], owners)
+def _end_ids(call: Json, owners: dict[str, int]) -> tuple[str, str]:
+    return _end_id(call["caller"], owners), _end_id(call["called"], owners)
 
 
-def _id(end: Json, owners: dict[str, int]) -> str:
+def _end_id(end: Json, owners: dict[str, int]) -> str:
     """Returns the key of the service, also if it was added meanwhile, or else that of its first node."""
     if "key" in end:
         return str(end["key"])
     service = EngineTarget.from_dict({name: end["document"][name] for name in ("name", "kind", "nodes")})
-    keys = [identity(backends.node_key(node)) for node in service.nodes]
+    keys = [normalize_address(backends.node_key(node)) for node in service.nodes]
     return next((str(owners[key]) for key in keys if key in owners), keys[0])
 
 
 def calls(target: Target) -> list[Call]:
-    """Returns them with the nearest first. They end at the services of other teams, and at deleted ones."""
-    if not (stored := _current(target.seen_calls)):
+    """Returns the calls seen behind the service, the nearest first. They stop at other teams' services."""
+    if not (stored := _recent_calls(target.seen_calls)):
         return []
     owners = discovery.service_ids_by_identity()
-    named = [(*_ids(call, owners), call) for call in stored]
+    named = [(*_end_ids(call, owners), call) for call in stored]
     stored_ends = {a: call["caller"] for a, _, call in named} | {b: call["called"] for _, b, call in named}
-    ends = dict(_ends(stored_ends))
+    ends = dict(_resolve_ends(stored_ends))
     found: dict[str, Call] = {}
     reached = [str(target.pk)]
     for id in reached:
@@ -187,7 +187,7 @@ def calls(target: Target) -> list[Call]:
     return list(found.values())
 
 
-def _ends(stored: dict[str, Json]) -> Iterator[tuple[str, End]]:
+def _resolve_ends(stored: dict[str, Json]) -> Iterator[tuple[str, End]]:
     existing = dict(Target._base_manager.values_list("pk", "name"))
     with all_that_is_seen():
         rows = Target.objects.prefetch_related("depends_on").in_bulk(
@@ -205,5 +205,5 @@ def _ends(stored: dict[str, Json]) -> Iterator[tuple[str, End]]:
             yield id, End(id)
 
 
-def of_all(targets: Sequence[Target]) -> list[Call]:
+def calls_of_services(targets: Sequence[Target]) -> list[Call]:
     return list({call.id: call for target in targets for call in calls(target)}.values())

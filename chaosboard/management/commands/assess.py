@@ -88,7 +88,9 @@ def _assess(arguments: Namespace) -> int:
     verbose = arguments.verbose
     if arguments.ssh is not None:
         target = reaching.add_ssh_drivers(target, arguments, by)
-    verified, row = _to_verify(target, arguments.verify, old) if arguments.verify else (None, None)
+    verified, row = (
+        _find_finding_to_verify(target, arguments.verify, old) if arguments.verify else (None, None)
+    )
     if verified:
         options = verification.options_for(verified, options)
     if arguments.dry_run:
@@ -96,7 +98,7 @@ def _assess(arguments: Namespace) -> int:
             _print_plan(target, services.preview(target, options, by=by), verbose=True)
         return 0
     if arguments.resume:
-        assessment = _resumed(target, by, arguments, options)
+        assessment = _resume_latest(target, by, arguments, options)
     else:
         is_asked = is_url and not arguments.yes
         if is_asked:
@@ -123,7 +125,7 @@ def _assess(arguments: Namespace) -> int:
         print(f"warning: {NO_WORKER}", file=sys.stderr)
     with status_line.Status("Waiting for the first run") as line:
         follower = assess_progress.Follower(Plan.from_dict(assessment.plan), line, old, verbose=verbose)
-        _follow_to_end(assessment, by, _News(assessment, follower, wait))
+        _follow_to_end(assessment, by, _ProgressFeed(assessment, follower, wait))
 
     def make_pdf(_: Report) -> bytes:
         return paper.as_pdf(assessment)
@@ -141,16 +143,16 @@ def _print_plan(target: Target, plan: Plan, *, verbose: bool) -> None:
     show(plan, backends.lines([service.name for service in plan.services], target.environment.name))
 
 
-def _to_verify(target: Target, key: str, old: Report | None) -> tuple[Found, Finding | None]:
+def _find_finding_to_verify(target: Target, key: str, old: Report | None) -> tuple[Found, Finding | None]:
     """Returns the finding of the baseline or of the board, with its row unless that is closed. Raises BadInput."""
     rows = list(target.findings.exclude(assessment=None))
-    known = old or Report(target.name, tuple(map(findings.as_assessed, rows)))
+    known = old or Report(target.name, tuple(map(findings.last_assessed_finding, rows)))
     found = verification.finding_of(key, known)
     unclosed = (row for row in rows if row.key == found.key and row.state != Finding.State.CLOSED)
     return found, next(unclosed, None)
 
 
-def _resumed(target: Target, by: str, arguments: Namespace, options: Options) -> Assessment:
+def _resume_latest(target: Target, by: str, arguments: Namespace, options: Options) -> Assessment:
     confirmation = arguments.confirm
     if (assessment := services.latest(target)) is None:
         raise Refused(f"{target.name} has no assessment.", "Leave out --resume.")
@@ -165,8 +167,8 @@ def _resumed(target: Target, by: str, arguments: Namespace, options: Options) ->
     return assessment
 
 
-def _follow_to_end(assessment: Assessment, by: str, news: "_News") -> None:
-    """Ctrl-C and SIGTERM, as when a build is canceled, stop the assessment."""
+def _follow_to_end(assessment: Assessment, by: str, news: "_ProgressFeed") -> None:
+    """Prints the progress until the assessment ends. Ctrl-C and SIGTERM stop the assessment."""
     before, why = signal.signal(signal.SIGTERM, signal.default_int_handler), ""
     try:
         with suppress(KeyboardInterrupt):
@@ -180,7 +182,7 @@ def _follow_to_end(assessment: Assessment, by: str, news: "_News") -> None:
         print(assessment.reason)
 
 
-def _follow(assessment: Assessment, news: "_News") -> str:
+def _follow(assessment: Assessment, news: "_ProgressFeed") -> str:
     """Prints the progress until the assessment ends, or returns why it is to be stopped."""
     served_at = monotonic()
     while True:
@@ -194,7 +196,7 @@ def _follow(assessment: Assessment, news: "_News") -> str:
         sleep(POLL_INTERVAL)  # other processes do the work
 
 
-class _News:
+class _ProgressFeed:
     """Passes what the dashboard has stored of an assessment to the follower, each part once."""
 
     def __init__(self, assessment: Assessment, follower: assess_progress.Follower, max_wait: float) -> None:

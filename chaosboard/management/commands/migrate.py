@@ -31,15 +31,15 @@ class Command(migrate.Command):
         is_empty = set(connection.introspection.table_names()) <= {"django_migrations"}
         if is_empty and not any(options[name] for name in STEP_BY_STEP):
             executor = MigrationExecutor(connection)
-            if migrations := _at_once(executor):
+            if migrations := _migrations_to_apply_at_once(executor):
                 _create_tables(executor, migrations)
                 if options["verbosity"]:
                     self.stdout.write(f"Applied {len(migrations)} database migrations.")
         super().handle(*args, **options)
 
 
-def _at_once(executor: MigrationExecutor) -> list[Migration]:
-    """All migrations in their order, or none if they must be applied one by one."""
+def _migrations_to_apply_at_once(executor: MigrationExecutor) -> list[Migration]:
+    """Returns all migrations in their order, or none if they must be applied one by one."""
     loader = executor.loader
     if loader.applied_migrations or loader.detect_conflicts():
         return []
@@ -56,7 +56,7 @@ def _is_understood(operation: Operation) -> bool:
 
 
 def _create_tables(executor: MigrationExecutor, migrations: Sequence[Migration]) -> None:
-    """In one transaction. The code of the migrations runs too, on the final tables: it may add triggers or rows."""
+    """Creates the final tables in one transaction, and runs the migrations' code, which may add triggers or rows."""
     state = ProjectState(real_apps=executor.loader.unmigrated_apps)
     for migration in migrations:
         migration.mutate_state(state, preserve=False)

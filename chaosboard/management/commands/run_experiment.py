@@ -22,14 +22,14 @@ from chaosboard.management.verdicts import NO_WORKER, VerdictCommand, has_worker
 from engine.assessment.runs import findings_of
 from engine.errors import EngineError
 from engine.formats import document
-from engine.formats.text import shown, verdict_line
+from engine.formats.text import display_word, verdict_line
 from engine.judge.clusters.analysis import summary_lines
 from engine.judge.histories.story import example_lines
 from engine.judge.result import with_reason
 from engine.judge.users import key_figures
 from engine.records.verdict import Verdict
 from engine.run.commands.run_command import show_plan
-from engine.runtime.crash import wording
+from engine.runtime.crash import log_wording_errors
 
 POLL_INTERVAL = 0.5  # seconds
 BAD_INPUT = 3
@@ -149,7 +149,9 @@ class Command(VerdictCommand):
             run.refresh_from_db()
             for event in run.events.filter(n__gt=last).order_by("n"):
                 last = event.n
-                words = [shown(str(event.data.get(key) or "")) for key in PRINTED_FIELDS.get(event.kind, ())]
+                words = [
+                    display_word(str(event.data.get(key) or "")) for key in PRINTED_FIELDS.get(event.kind, ())
+                ]
                 if any(words):
                     self.stdout.write(f"{event.at:8.2f} s  {event.kind}: {', '.join(filter(None, words))}")
             if run.done:
@@ -165,10 +167,10 @@ class Command(VerdictCommand):
                 "name": run.name,
             }
             Path(out).write_text(json.dumps(result, indent=1, ensure_ascii=False), "utf-8")
-        with wording("the findings"):
+        with log_wording_errors("the findings"):
             for finding in findings_of(record) if (record := record_of(run)) else ():
                 self.stdout.write("\n".join(finding.lines))
-        with wording("the result"):
+        with log_wording_errors("the result"):
             judged = result_of(run)
             examples = example_lines(story for check in judged.checks for story in check.stories)
             for line in (*examples, *summary_lines(judged), *key_figures(judged)):

@@ -110,7 +110,7 @@ class _Job:
             raise BadInput([Problem("--wait", str(error))]) from None
 
     def cancel(self, number: int, _frame: object) -> None:
-        """Lets the present request end, since only its answer may name the assessment to stop."""
+        """Handles a signal: notes the cancellation, but lets the request end that may name the assessment."""
         self._is_canceled = True
         signal.signal(number, signal.SIG_DFL)
 
@@ -127,7 +127,7 @@ class _Job:
                 f"Tests not started: {environment} needs a typed confirmation.",
                 "Add --confirm with its name.",
             )
-        self._say(f"Testing {application['name']} in {environment}")
+        self._print_once(f"Testing {application['name']} in {environment}")
         while not self._is_canceled:
             if (other := self._find_active(key)) is None:
                 try:
@@ -139,13 +139,13 @@ class _Job:
                 raise Refused(
                     f"Tests not started: assessment {other} is still active.", "Stop it, or raise --wait."
                 )
-            self._say(f"Waiting up to {asked.wait} for {self.dashboard.link_to(other)} to end")
+            self._print_once(f"Waiting up to {asked.wait} for {self.dashboard.link_to(other)} to end")
             sleep(POLL_INTERVAL)
         raise Refused("Tests not started: the command was canceled.")
 
     def finish(self, assessment: int) -> int:
         """Follows the tests to their end, prints and writes their results, and returns the exit status."""
-        self._say(f"Assessment {assessment}: {self.dashboard.link_to(assessment)}")
+        self._print_once(f"Assessment {assessment}: {self.dashboard.link_to(assessment)}")
         self._follow(assessment)
         report = self._retry(lambda: self.dashboard.read_report(assessment))
         for name, write in FILES.items():
@@ -170,9 +170,9 @@ class _Job:
             else:
                 done = f"{now['steps_done']:,} of {count(now['steps'], 'step')} done"
                 waiting = f"Waiting up to {self._arguments.wait} for {awaited}. {now['reason']}".rstrip()
-                self._say(waiting if awaited else done)
+                self._print_once(waiting if awaited else done)
                 sleep(POLL_INTERVAL)
-        self._say(now["reason"])
+        self._print_once(now["reason"])
 
     def _find_active(self, application: int) -> int | None:
         found = self._retry(lambda: self.dashboard.read_application(application))
@@ -190,7 +190,7 @@ class _Job:
                 if self.dashboard.read_progress(assessment)["state"] not in ("done", "stopped"):
                     raise
 
-        self._say(f"Stopping the tests: {why}.")
+        self._print_once(f"Stopping the tests: {why}.")
         self._retry(stop_if_active)
 
     def _retry(self, ask: Callable[[], T]) -> T:
@@ -204,10 +204,12 @@ class _Job:
             except EngineError as error:
                 if monotonic() >= deadline:
                     raise
-                self._say(f"{error.message} Trying again for up to {units.show(MAX_OUTAGE, 'duration')}.")
+                self._print_once(
+                    f"{error.message} Trying again for up to {units.show(MAX_OUTAGE, 'duration')}."
+                )
                 sleep(POLL_INTERVAL)
 
-    def _say(self, line: str) -> None:
+    def _print_once(self, line: str) -> None:
         if line and line != self._last_line:
             print(line, file=sys.stderr, flush=True)
         self._last_line = line

@@ -18,7 +18,7 @@ from engine.formats.json_object import Json
 
 
 @contextmanager
-def _database() -> Iterator[None]:
+def _reporting_database_errors() -> Iterator[None]:
     try:
         yield
     except Error:
@@ -30,13 +30,13 @@ def _database() -> Iterator[None]:
 
 
 class LocalDashboard:
-    @_database()
+    @_reporting_database_errors()
     def find_application(self, name: str, environment: str) -> int:
         return lookup.find(name, environment).pk
 
-    @_database()
+    @_reporting_database_errors()
     def read_application(self, application: int) -> Json:
-        found = lookup.of_entry(application)
+        found = lookup.get_application(application)
         active = services.active_of(found.entry)
         return {
             "name": found.name,
@@ -45,25 +45,25 @@ class LocalDashboard:
             "active_assessment": active.pk if active else None,
         }
 
-    @_database()
+    @_reporting_database_errors()
     def start_tests(self, application: int, version: str, confirmation: str) -> int:
-        test_list, by = proposals.list_of(lookup.of_entry(application).entry), getpass.getuser()
+        test_list, by = proposals.list_of(lookup.get_application(application).entry), getpass.getuser()
         return running.start(
             test_list, by=by, trigger="command", confirmation=confirmation, version=version
         ).pk
 
-    @_database()
+    @_reporting_database_errors()
     def read_progress(self, assessment: int) -> Json:
         row = Assessment.objects.defer("plan", "report").get(pk=assessment)
         columns = {name: getattr(row, name) for name in ("state", "reason", "steps", "steps_done")}
         run = services.current_run(row)
         return columns | {"run_state": run.state if run else None}
 
-    @_database()
+    @_reporting_database_errors()
     def read_report(self, assessment: int) -> Report:
         return services.report_with_resolutions(Assessment.objects.get(pk=assessment))
 
-    @_database()
+    @_reporting_database_errors()
     def stop_tests(self, assessment: int) -> None:
         services.stop(Assessment.objects.get(pk=assessment), getpass.getuser())
 

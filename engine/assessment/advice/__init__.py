@@ -6,25 +6,25 @@ A rule words only the general fix for its findings. A store's folder has its fac
 
 from engine.assessment.advice import entry, outage
 from engine.assessment.advice.advice import Advice, Change
-from engine.assessment.advice.balancers import skipping_balancer
+from engine.assessment.advice.balancers import advise_on_skipped_nodes
 from engine.assessment.advice.causes import (
     NO_START,
     PLANNED,
+    advise_on_anomaly,
+    advise_on_deleted_data,
+    advise_on_loss,
+    advise_on_loss_at_shutdown,
+    advise_on_remaining_loss,
+    advise_on_slow_failover,
+    advise_on_slow_shutdown,
+    advise_on_unsynced_writes,
     cause_of_loss,
-    for_anomaly,
-    for_deleted_data,
-    for_loss,
-    for_remaining_loss,
-    for_shutdown,
-    for_slow_failover,
-    for_slow_shutdown,
-    for_unsynced,
     has_failed_over,
     lost_in_failover,
     suffix_of_loss,
 )
 from engine.assessment.advice.choice import USUAL, Store
-from engine.assessment.advice.locks import for_lock
+from engine.assessment.advice.locks import advise_on_lock
 
 __all__ = [
     "NO_START",
@@ -33,20 +33,20 @@ __all__ = [
     "Advice",
     "Change",
     "Store",
+    "advise_on_anomaly",
+    "advise_on_deleted_data",
+    "advise_on_lock",
+    "advise_on_loss",
+    "advise_on_loss_at_shutdown",
+    "advise_on_remaining_loss",
+    "advise_on_skipped_nodes",
+    "advise_on_slow_failover",
+    "advise_on_slow_shutdown",
+    "advise_on_unsynced_writes",
     "cause_of_loss",
     "entry",
-    "for_anomaly",
-    "for_deleted_data",
-    "for_lock",
-    "for_loss",
-    "for_remaining_loss",
-    "for_shutdown",
-    "for_slow_failover",
-    "for_slow_shutdown",
-    "for_unsynced",
     "has_failed_over",
     "lost_in_failover",
     "outage",
-    "skipping_balancer",
     "suffix_of_loss",
 ]

@@ -45,6 +45,7 @@ class Advice:
 
     @classmethod
     def to_apply(cls, safeguard: Safeguard, changes: Sequence[Change]) -> "Advice":
+        """Builds the advice to make these changes, worded by how certain it is that they help."""
         were_read = all(change.current for change in changes)
         is_decisive = changes[0].setting == safeguard.settings[0].name
         is_certain = safeguard.is_proven and were_read and is_decisive
@@ -68,7 +69,7 @@ class Advice:
 
     @property
     def as_fix(self) -> str:
-        """The whole advice. The setting comes first, since lists show only the first sentence."""
+        """Returns the whole advice. The setting comes first, since lists show only the first sentence."""
         if self.changes or not self.code:
             return self.words
         return f"Check that you use `{self.code}`. {self.words}"

@@ -56,7 +56,7 @@ def advise_after_alert_test(result: Result) -> Advice | None:
     verdict = next((each.verdict for each in result.expectations if each.name == ALERT), None)
     if verdict in (None, Verdict.VIOLATED) or not result.alerting or result.ending != "finished":
         return None
-    alert = alert_result.deciding(result.alerting.alerts, alert_result.injected_at(result))
+    alert = alert_result.deciding_alert(result.alerting.alerts, alert_result.injected_at(result))
     if alert and alert.delivery == delivery.UNCONFIRMED:
         return Advice(f"Ask the person on call when the alert arrived. {alert.delivery_detail}".strip())
     if not alert or verdict is Verdict.UNKNOWN:

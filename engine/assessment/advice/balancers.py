@@ -10,7 +10,7 @@ from engine.judge.result import Result
 LATE = 1.0  # seconds after the rollback
 
 
-def skipping_balancer(result: Result) -> Advice | None:
+def advise_on_skipped_nodes(result: Result) -> Advice | None:
     """Advises a balancer that has logged that it has no node left, unless a fault kept the nodes down."""
     if not (users := result.users) or not users.errors:
         return None
@@ -24,6 +24,6 @@ def skipping_balancer(result: Result) -> Advice | None:
             since = fault.healed_at + LATE
         for row in result.measurements.get("logs", ()):
             is_late = row.get("new") and row.get("fault") == fault.id and row.get("last_at", 0.0) >= since
-            if is_late and (advice := libraries.for_skipped_nodes(row.get("text", ""))):
+            if is_late and (advice := libraries.fix_for_skipped_nodes(row.get("text", ""))):
                 return replace(advice, service=row["service"])
     return None

@@ -45,7 +45,9 @@ UNEXPLAINED = Advice(
 
 
 def has_failed_over(result: Result) -> bool:
-    """A successor counts too if the former leader took its role back before most nodes had followed."""
+    """Returns whether another node took over, even if the former leader took its role back before most nodes had
+    followed.
+    """
     took_writes = result.cluster and any(takeover.took_writes for takeover in result.cluster.takeovers)
     has_changed = any(change.to not in (None, change.from_) for change in result.leader_changes)
     return bool(took_writes or result.outage_parts) or has_changed
@@ -56,7 +58,7 @@ def lost_in_failover(result: Result) -> list[tuple[JourneyResult, EffectResult]]
     if (
         not has_failed_over(result)
         or any(fault.service for fault in result.faults)
-        or power_result.has_failed(result)
+        or power_result.had_power_failure(result)
     ):
         return []
     lost = [
@@ -85,44 +87,48 @@ def _was_stored(effect: EffectResult, result: Result) -> bool:
     return is_while_leader and any(change.to for change in result.leader_changes) and not effect.usual_delay
 
 
-def for_loss(store: Store, *, alone: bool) -> Advice:
-    """The store is `alone` if the faults left no node that could take over."""
+def advise_on_loss(store: Store, *, alone: bool) -> Advice:
+    """Advises on lost writes. The store is `alone` if the faults left no node that could take over."""
     result = store.result
     if any(fault.has(FaultTrait.DAMAGES_DATA) for fault in result.faults):
         return DAMAGED
     cause = cause_of_loss(result, alone=alone)
     if cause != "crash":
         return store.advice(cause) if cause else UNEXPLAINED
-    if not _crashes(result):
-        return for_shutdown(store)
-    durable = for_unsynced(store) if power_result.has_failed(result) else store.advice(cause)
+    if not _crash_faults(result):
+        return advise_on_loss_at_shutdown(store)
+    durable = (
+        advise_on_unsynced_writes(store) if power_result.had_power_failure(result) else store.advice(cause)
+    )
     # After a crash of all nodes, a replica that was behind can be elected although every disk kept its data.
-    has_kept_files = not durable.changes or (_is_persistent(store) and not power_result.has_failed(result))
+    has_kept_files = not durable.changes or (
+        _is_persistent(store) and not power_result.had_power_failure(result)
+    )
     if has_kept_files and has_failed_over(result) and (replicated := store.advice("failover")).changes:
         return replicated
     return durable
 
 
-def for_deleted_data(result: Result) -> Advice | None:
+def advise_on_deleted_data(result: Result) -> Advice | None:
     """Returns advice if the whole stream or table is gone. A power failure can take a new one that is not on disk yet."""
     gone = result.operations.gone if result.operations else ""
-    if not gone or power_result.has_failed(result):
+    if not gone or power_result.had_power_failure(result):
         return None
     return Advice(f"Check why the {gone} was deleted or not restored.")
 
 
-def for_remaining_loss(store: Store, *, alone: bool) -> Advice:
+def advise_on_remaining_loss(store: Store, *, alone: bool) -> Advice:
     """Advises on a loss that `store.tried` did not prevent. Replication can't help if all its copies have crashed."""
-    advice = for_loss(store, alone=alone)
-    have_several_crashed = any(len(fault.nodes) > 1 for fault in _crashes(store.result))
+    advice = advise_on_loss(store, alone=alone)
+    have_several_crashed = any(len(fault.nodes) > 1 for fault in _crash_faults(store.result))
     if not advice.changes and have_several_crashed and (durable := store.advice("crash")).changes:
         return durable
     return advice
 
 
-def for_shutdown(store: Store) -> Advice:
-    """A node that shuts down cleanly syncs its files, so only the setting that turns these files on can help."""
-    persistence = kinds.of(store.kind)._persistence
+def advise_on_loss_at_shutdown(store: Store) -> Advice:
+    """Advises to turn persistence on. A clean shutdown syncs the files, so no other setting helps."""
+    persistence = kinds.facts_of(store.kind)._persistence
     if not persistence:
         return AFTER_SHUTDOWN
     names = {setting.name for each in managers.safeguards(store.kind) for setting in each.settings}
@@ -131,28 +137,28 @@ def for_shutdown(store: Store) -> Advice:
 
 
 def _is_persistent(store: Store) -> bool:
-    """Whether the store can run without files, and is known to have them turned on."""
-    persistence = kinds.of(store.kind)._persistence
+    """Returns whether the store's persistence is optional, and is known to be turned on."""
+    persistence = kinds.facts_of(store.kind)._persistence
     return persistence is not None and {row.value for row in store.values(persistence[0])} == {persistence[1]}
 
 
-def _crashes(result: Result) -> list[Fault]:
+def _crash_faults(result: Result) -> list[Fault]:
     """Returns the faults that ended nodes without warning, unless the lost writes came only after them."""
     if result.cluster and result.cluster.lost_after_crash:
         return []
     return [fault for fault in result.faults if fault.has(ENDS) and not (fault.service or fault.is_graceful)]
 
 
-def for_unsynced(store: Store) -> Advice:
-    """A service that is no known store writes its own files."""
-    return store.advice("power-failure") if kinds.of(store.kind).safeguards else OWN_FILES
+def advise_on_unsynced_writes(store: Store) -> Advice:
+    """Advises on writes lost in a power failure. A service that is no known store writes its own files."""
+    return store.advice("power-failure") if kinds.facts_of(store.kind).safeguards else OWN_FILES
 
 
 def cause_of_loss(result: Result, *, alone: bool) -> Literal["crash", "failover"] | None:
-    """The cause `crash` also stands for a clean shutdown after which the data was missing."""
+    """Returns why writes were lost, if known. `crash` also stands for a clean shutdown that lost data."""
     if any(fault.has(FaultTrait.FAILS_OVER) for fault in result.faults):
         return "failover"
-    if _crashes(result) and alone:
+    if _crash_faults(result) and alone:
         return "crash"
     is_late = result.cluster and result.cluster.lost_after_crash
     if is_late or has_failed_over(result) or not (alone or result.leadership):
@@ -168,7 +174,7 @@ def suffix_of_loss(result: Result, *, alone: bool) -> str:
     return f":in-{cause}" if cause else ""
 
 
-def for_anomaly(store: Store, anomalies: Sequence[Finding]) -> Advice:
+def advise_on_anomaly(store: Store, anomalies: Sequence[Finding]) -> Advice:
     if any(map(is_stale_read, anomalies)):
         return store.advice("stale-read")
     if any(each["kind"] in UNISOLATED or each.get("rules_out") for each in anomalies):
@@ -176,7 +182,7 @@ def for_anomaly(store: Store, anomalies: Sequence[Finding]) -> Advice:
     return store.advice("stale-read" if store.reads_replicas else "anomaly")
 
 
-def for_slow_failover(store: Store, faults: Sequence[Fault], outage: float | None) -> Advice:
+def advise_on_slow_failover(store: Store, faults: Sequence[Fault], outage: float | None) -> Advice:
     """Blames the clients if they took longer to find the new leader than the nodes took to elect it."""
     result = store.result
     election = _longest_election(result, faults) if store.name in ("", result.target) else None
@@ -184,23 +190,23 @@ def for_slow_failover(store: Store, faults: Sequence[Fault], outage: float | Non
         return Advice(
             "Check how your clients find the new leader. Most of the outage came after its election."
         )
-    return for_detection(store, faults, election or outage or math.inf)
+    return advise_on_detection_time(store, faults, election or outage or math.inf)
 
 
-def for_detection(store: Store, faults: Sequence[Fault], waited: float) -> Advice:
+def advise_on_detection_time(store: Store, faults: Sequence[Fault], waited: float) -> Advice:
     """Advises the timeouts that apply to these faults. None does if the leader was asked to hand over."""
-    if advice := for_slow_shutdown(store, faults):
+    if advice := advise_on_slow_shutdown(store, faults):
         return advice
     if faults and all(fault.has(PLANNED) for fault in faults):
         return AFTER_SWITCHOVER
     of_crash = store.advice("slow-failover", waited=waited)
-    applies = of_crash.is_decisive and not _is_bypassed(store, of_crash)
-    if is_silent(faults) or (of_crash.changes and not applies):
+    applies = of_crash.is_decisive and not _is_timeout_bypassed(store, of_crash)
+    if has_silent_fault(faults) or (of_crash.changes and not applies):
         return store.advice("slow-detection", waited=waited)
     return of_crash
 
 
-def _is_bypassed(store: Store, advice: Advice) -> bool:
+def _is_timeout_bypassed(store: Store, advice: Advice) -> bool:
     """Returns whether the advised timeout is longer than this failover could take, as if the manager crashed too."""
     limit = store.result.cluster.failover_timeout if store.result.cluster else None
     units = {
@@ -211,11 +217,12 @@ def _is_bypassed(store: Store, advice: Advice) -> bool:
     return max(timeouts, default=0.0) > (limit or math.inf)
 
 
-def is_silent(faults: Sequence[Fault]) -> bool:
+def has_silent_fault(faults: Sequence[Fault]) -> bool:
+    """Returns whether a fault made a node stop answering without ending it."""
     return any(fault.has(FaultTrait.NO_ANSWER) and not fault.has(ENDS) for fault in faults)
 
 
-def for_slow_shutdown(store: Store, faults: Sequence[Fault]) -> Advice | None:
+def advise_on_slow_shutdown(store: Store, faults: Sequence[Fault]) -> Advice | None:
     """Returns advice if the faults let the leader shut down, and its settings make that wait for its clients."""
     if any(fault.has(WITHOUT_SHUTDOWN) and not fault.is_graceful for fault in faults):
         return None

@@ -100,26 +100,34 @@ class Store:
     tried: tuple[str, ...] = ()  # the settings that did not help in a repeat, which count as already set
 
     def advice(self, finding: Finding, *, waited: float = math.inf) -> Advice:
-        """A timeout is advised only if it would have ended a wait of `waited` seconds."""
+        """Returns the best advice against a finding: a safeguard that the store lacks, or else a general remedy. A
+        timeout is advised only if it would have ended a wait of `waited` seconds.
+        """
         is_planned = any(fault.has(FaultTrait.HANDS_OVER) for fault in self.result.faults)
-        if finding == "failover" and is_planned and (remedy := self._remedy("switchover")):
+        if finding == "failover" and is_planned and (remedy := self._find_remedy("switchover")):
             return Advice(*remedy)
         safeguards, broader = managers.safeguards(self.kind), BROADER.get(finding, finding)
-        fitting = [self._placed(each) for each in safeguards if finding in each.against and self._fits(each)]
+        fitting = [
+            self._move_to_operator_resource(each)
+            for each in safeguards
+            if finding in each.against and self._applies_to_setup(each)
+        ]
         for safeguard in fitting:
-            if _timeout(safeguard) < waited and (changes := list(self._changes(safeguard))):
+            if _proposed_timeout(safeguard) < waited and (changes := list(self._missing_changes(safeguard))):
                 return Advice.to_apply(safeguard, changes)
         if self._is_managed and finding in OF_MANAGED:
             return Advice(OF_MANAGED[finding])
-        if fitting and not any(change for each in fitting for change in self._changes(each)):
+        if fitting and not any(change for each in fitting for change in self._missing_changes(each)):
             return Advice(fitting[0].if_set or ALREADY_SET[broader])
         if finding == "stale-read" and self.reads_replicas:
             return READ_FROM_LEADER
-        return Advice(*self._remedy(finding) or self._remedy(broader) or USUAL[broader])
+        return Advice(*self._find_remedy(finding) or self._find_remedy(broader) or USUAL[broader])
 
     @property
     def _is_managed(self) -> bool:
-        """Whether a command failed the store over, and its nodes are hidden. Its provider then owns their settings."""
+        """Returns whether a command failed the store over and its nodes are hidden. Its provider then owns their
+        settings.
+        """
         return not self.result.leader_changes and any(
             f.has(FaultTrait.FAILS_OVER) for f in self.result.faults
         )
@@ -129,12 +137,13 @@ class Store:
         return any(row.value == "replicas" for row in self.values("read_from"))
 
     def values(self, setting: str) -> list[SettingValue]:
+        """Returns the values that the run recorded for one setting of this store."""
         service = "" if self.name == self.result.target else self.name
         return [row for row in self.result.settings if (row.service, row.name) == (service, setting)]
 
-    def _remedy(self, finding: Finding) -> Remedy | None:
-        """The general advice of the kind applies only to a finding without a safeguard."""
-        facts = kinds.of(self.kind)
+    def _find_remedy(self, finding: Finding) -> Remedy | None:
+        """Returns the remedy for the store's setup, or its kind's general one if no safeguard exists."""
+        facts = kinds.facts_of(self.kind)
         has_safeguard = any(finding in each.against for each in managers.safeguards(self.kind))
         general = {} if has_safeguard else facts.advice
         by_setup = {each.label: each.advice for each in managers.of_kind(self.kind) if each.advice}
@@ -143,30 +152,31 @@ class Store:
         ]
         return next((remedies[finding] for remedies in (*special, general) if finding in remedies), None)
 
-    def _fits(self, safeguard: Safeguard) -> bool:
+    def _applies_to_setup(self, safeguard: Safeguard) -> bool:
         if self._is_managed and not safeguard.settings[0].option:
             return False
         named = {setup for each in managers.safeguards(self.kind) for setup in each.setups if setup}
         own = {row.value for row in self.values(kinds.SETUP)} | set(filter(self._has_setup, named))
         return not safeguard.setups or any(setup in safeguard.setups for setup in own or [kinds.PLAIN])
 
-    def _placed(self, safeguard: Safeguard) -> Safeguard:
-        """An operator overwrites what is set on a node, so such settings go into its resource."""
+    def _move_to_operator_resource(self, safeguard: Safeguard) -> Safeguard:
+        """Points node settings to the operator's resource, since an operator overwrites them on the nodes."""
         for manager in managers.of_kind(self.kind) if safeguard.where == kinds.ON_NODES else ():
             if manager.parameters_at and self._has_setup(manager.label):
                 return replace(safeguard, where=manager.parameters_at, syntax='{}: "{}"')
         return safeguard
 
     def _has_setup(self, word: str) -> bool:
-        """A run of an earlier release has no settings, but the target's version may name its setup."""
+        """Returns whether the store's setup names `word`. Runs of earlier releases have it only in the version."""
         texts = [row.value for row in self.values(kinds.SETUP)]
         if self.result.versions and self.name in ("", self.result.target):
             texts += self.result.versions.target.values()
         return any(word in each for each in texts)
 
-    def _changes(self, safeguard: Safeguard) -> Iterator[Change]:
+    def _missing_changes(self, safeguard: Safeguard) -> Iterator[Change]:
+        """Yields a change for each untried setting of the safeguard that is too weak or was not read."""
         for setting in safeguard.settings:
-            rows = self._current(setting)
+            rows = self._current_values(setting)
             weak = [row for row in rows if not setting.accepts(row.value)]
             if (weak or not rows) and setting.name not in self.tried:
                 yield Change(
@@ -178,13 +188,13 @@ class Store:
                     tuple(node for row in weak for node in row.nodes) if weak != rows else (),
                 )
 
-    def _current(self, setting: Setting) -> list[SettingValue]:
+    def _current_values(self, setting: Setting) -> list[SettingValue]:
         if setting.option and not self.by_workload:
             return []
         return (self.values(setting.option) if setting.option else []) or self.values(setting.name)
 
 
-def _timeout(safeguard: Safeguard) -> float:
+def _proposed_timeout(safeguard: Safeguard) -> float:
     """Returns the proposed timeout in seconds, or 0 if the safeguard does not shorten one."""
     first = safeguard.settings[0]
     return float(first.value) * first.unit if first.unit and not first.is_minimum else 0.0

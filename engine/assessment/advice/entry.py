@@ -28,24 +28,26 @@ OF_NAME = Advice(
 )
 
 
-def _value(store: Store, setting: str) -> str:
+def _setting_value(store: Store, setting: str) -> str:
     return next((row.value for row in store.values(setting)), "")
 
 
 def is_behind_haproxy(store: Store) -> bool:
-    return _value(store, entry.PROGRAM) == "haproxy"
+    return _setting_value(store, entry.PROGRAM) == "haproxy"
 
 
 def has_entry(store: Store) -> bool:
     """Returns whether the target's clients connect to another address than those of its nodes."""
     is_probed = any(probe.entry and not probe.service for probe in store.result.probes)
-    return is_probed or bool(_value(store, entry.PROGRAM))
+    return is_probed or bool(_setting_value(store, entry.PROGRAM))
 
 
-def for_routing(store: Store, address: str, seconds: float) -> Advice | None:
-    """Returns None if the balancer's checks are as frequent as advised, and explain these `seconds`."""
+def advise_on_slow_routing(store: Store, address: str, seconds: float) -> Advice | None:
+    """Advises on clients that reached the new leader `seconds` late. Returns None if the balancer's checks are as
+    frequent as advised, and explain that delay.
+    """
     if is_behind_haproxy(store):
-        current, code = _value(store, entry.CHECKS), f"`default-server {FAST_CHECKS}`"
+        current, code = _setting_value(store, entry.CHECKS), f"`default-server {FAST_CHECKS}`"
         if AS_FAST.fullmatch(current):
             return OF_TIMEOUTS if seconds > EXPLAINED_BY_FAST_CHECKS else None
         action = f"Use {code} (now `{current}`)" if current else f"Check that you use {code}"
@@ -54,25 +56,25 @@ def for_routing(store: Store, address: str, seconds: float) -> Advice | None:
             "Cost: more health checks, and a stall of a few seconds takes the leader out.",
             library=HAPROXY,
         )
-    if words := kinds.of(store.kind)._pooler_advice.get(_value(store, entry.PROGRAM)):
+    if words := kinds.facts_of(store.kind)._pooler_advice.get(_setting_value(store, entry.PROGRAM)):
         return Advice(words)
     clients = store.result.application_clients
     if clients and not has_entry(store):
         return Advice(clients.new.advice)
-    return OF_NAME if NAME.fullmatch(address) and not _value(store, entry.PROGRAM) else OF_BALANCER
+    return OF_NAME if NAME.fullmatch(address) and not _setting_value(store, entry.PROGRAM) else OF_BALANCER
 
 
 def closes_connections(store: Store) -> bool:
     """Returns whether the balancer is known to close its connections to a former leader."""
-    return _value(store, entry.CLOSING) == CLOSING
+    return _setting_value(store, entry.CLOSING) == CLOSING
 
 
-def for_old_connections(store: Store) -> Advice | None:
+def advise_on_old_connections(store: Store) -> Advice | None:
     """Returns advice if a known balancer can close the connections to a former leader, and may not do so yet."""
     if not is_behind_haproxy(store) or closes_connections(store):
         return None
     code = f"`{entry.CLOSING} {CLOSING}`"
-    action = f"Add {code} to" if _value(store, entry.CLOSING) else f"Check that {code} is set for"
+    action = f"Add {code} to" if _setting_value(store, entry.CLOSING) else f"Check that {code} is set for"
     return Advice(
         f"{action} the servers in HAProxy, which then closes these connections. "
         "Cost: failed health checks abort the open transactions.",

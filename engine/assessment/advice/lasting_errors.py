@@ -36,7 +36,7 @@ _FIXES = {
 }
 
 
-def fix(error: str, service: str, dependency: str) -> str:
-    """Returns "" for any other error, such as that of a broken connection."""
+def fix_for_error(error: str, service: str, dependency: str) -> str:
+    """Returns the fix for a known lasting error, or "" for any other, such as a broken connection."""
     fixes = (fix for pattern, fix in _FIXES.items() if re.search(pattern, error))
     return next(fixes, "").format(service=service, dependency=dependency)

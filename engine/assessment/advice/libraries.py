@@ -71,13 +71,13 @@ class Library:
         return dependency_kind in (*self.kinds, ANY_PROTOCOL)
 
     def fix(self, kind: str, dependency_kind: str) -> str:
-        """Returns "" where the library adds nothing to the rule's own fix."""
-        fix = self.fixes.get(kind) or (self.catch and rules.named(kind).catching.format(self.catch))
+        """Returns the library's fix for a kind of finding, or "" if it adds nothing to the rule's own."""
+        fix = self.fixes.get(kind) or (self.catch and rules.get_rule(kind).catching.format(self.catch))
         return fix if isinstance(fix, str) else fix.get(dependency_kind, "")
 
     @property
     def findings(self) -> list[str]:
-        """The kinds of finding for which it has a fix."""
+        """Returns the kinds of finding for which the library has a fix."""
         caught = [kind for kind, rule in rules.REGISTRY if self.catch and rule.catching]
         return sorted({*self.fixes, *caught} - {CONNECTING})
 
@@ -90,7 +90,7 @@ def libraries(file: Path = DATA) -> tuple[Library, ...]:
     )
 
 
-def advice(
+def advise_on_library(
     kind: str,
     dependency_kind: str,
     texts: Sequence[str],
@@ -105,11 +105,11 @@ def advice(
     `programs` are the names of the caller's processes, if they are known.
     A balancer also needs a timeout to use another node, but only if a call `has_hung`.
     """
-    found, is_timeout = None, About.TIMEOUT in rules.named(kind).about
+    found, is_timeout = None, About.TIMEOUT in rules.get_rule(kind).about
     if library := recognize(dependency_kind, texts, programs):
         fix = library.fix(CONNECTING, dependency_kind) if connecting and is_timeout else ""
         fix = fix or library.fix(kind, dependency_kind)
-        if fix and has_hung and About.SPARE_NODES in rules.named(kind).about:
+        if fix and has_hung and About.SPARE_NODES in rules.get_rule(kind).about:
             fix = f"{fix} {library.fix(NO_TIMEOUT, dependency_kind)}".rstrip()
         found = Advice(fix, library=library.name) if fix else None
     for outer in libraries():
@@ -122,7 +122,7 @@ def advice(
     return found
 
 
-def for_skipped_nodes(line: str) -> Advice | None:
+def fix_for_skipped_nodes(line: str) -> Advice | None:
     """Returns the fix for a balancer whose log line says that it has no node left to try."""
     for library in libraries():
         if library.skips_nodes and re.search(library.skips_nodes["message"], line):
@@ -137,18 +137,23 @@ def recognize(dependency_kind: str, texts: Sequence[str], programs: Collection[s
         # If another program runs, a proxy's log lines are about calls to the service, not from it.
         possible = [each for each in libraries() if not each.around and not (programs and each.program)]
         possible.sort(key=lambda each: not each.program)  # a proxy's errors quote those of its HTTP client
-        library = _named(possible, dependency_kind, texts)
+        library = _find_named_library(possible, dependency_kind, texts)
     if not library or not library.talks_to(dependency_kind):
         return None
-    variant = _variant(library, dependency_kind, texts)
+    variant = _find_variant(library, dependency_kind, texts)
     return library.with_variant(variant) if variant else library
 
 
-def _named(possible: Sequence[Library], dependency_kind: str, texts: Sequence[str]) -> Library | None:
+def _find_named_library(
+    possible: Sequence[Library], dependency_kind: str, texts: Sequence[str]
+) -> Library | None:
+    """Returns the first library that the logs or stacks name, or None if an SDK hides it from the caller."""
     inner = [each for each in possible if any(re.search(each.framework, text) for text in texts)]
     if dependency_kind == ANY_PROTOCOL:
         if agent := next((text for text in texts if text.startswith("User-Agent: ")), ""):
-            return _named(possible, "grpc" if agent.startswith("User-Agent: grpc-") else "http", texts)
+            return _find_named_library(
+                possible, "grpc" if agent.startswith("User-Agent: grpc-") else "http", texts
+            )
         texts = texts[:1]  # the others may be about another dependency, and no kind tells them apart
     candidates = [each for each in inner if each.talks_to(dependency_kind)]
     for text in texts:
@@ -164,8 +169,8 @@ def _is_named(library: Library, text: str, trace: stack_traces.Trace | None) -> 
     return bool(re.search(library.messages, text)) or any(re.search(library.frames, each) for each in frames)
 
 
-def _variant(library: Library, dependency_kind: str, texts: Sequence[str]) -> Variant | None:
-    """The first text about the library decides. If it shows no variant, the others must agree on one."""
+def _find_variant(library: Library, dependency_kind: str, texts: Sequence[str]) -> Variant | None:
+    """Returns the variant that the first text about the library shows, or else the one that all agree on."""
     variants = [each for each in library.variants if library.with_variant(each).talks_to(dependency_kind)]
     relevant = [text for text in texts if variants and _is_named(library, text, stack_traces.read(text))]
     for group in (relevant[:1], relevant):
@@ -182,7 +187,7 @@ def _called_frames(trace: stack_traces.Trace) -> list[str]:
 
 
 def _is_behind_sdk(library: Library, trace: stack_traces.Trace) -> bool:
-    """Whether another library stands between the application and this one."""
+    """Returns whether another library stands between the application and this one."""
     outer = list(takewhile(lambda frame: not re.search(library.frames, frame), _called_frames(trace)[::-1]))
     if outer and trace.language == "java":  # a Java trace alone doesn't tell which packages are own
         return bool(_JAVA_SDK.match(outer[-1]))

@@ -1,7 +1,7 @@
 """Tells from a result why a lock failed, and advises for that."""
 
 from engine.assessment.advice.advice import Advice
-from engine.assessment.advice.causes import cause_of_loss, for_loss
+from engine.assessment.advice.causes import advise_on_loss, cause_of_loss
 from engine.assessment.advice.choice import Store
 from engine.checkers.shared.anomalies import LATE_UPDATE, TWO_HOLDERS
 
@@ -15,13 +15,13 @@ UNEXPLAINED = Advice(
 )
 
 
-def for_lock(store: Store, *, alone: bool) -> Advice:
-    """The store is `alone` if the faults left no node that could take over."""
+def advise_on_lock(store: Store, *, alone: bool) -> Advice:
+    """Advises on a lock that failed. The store is `alone` if no other node could take over."""
     result = store.result
     kinds = {finding["kind"] for check in result.checks for finding in check.findings}
     cause = cause_of_loss(result, alone=alone) if result.faults else None
     if TWO_HOLDERS not in kinds:
-        return for_loss(store, alone=alone) if cause and LATE_UPDATE not in kinds else FENCE
+        return advise_on_loss(store, alone=alone) if cause and LATE_UPDATE not in kinds else FENCE
     if cause is None or (result.locks and result.locks.overlaps_before_faults):
         return UNEXPLAINED
     if cause == "crash":

@@ -38,18 +38,19 @@ def list_next_steps(
     nodes: Collection[str] = (),
     entry: str = "",
 ) -> list[Advice]:
-    """`tested` are the faults that runs of this service have had; `supported` those it can have, None: any.
+    """Returns up to five pieces of advice on what to do after a run.
 
-    `nodes` are all of the service, so that a failover is advised only where another node could take over.
-    `entry` is the service whose assessment would try the other faults.
+    `tested` are the faults that the service's runs have had, and `supported` those it can have (None: any). `nodes` are
+    all its nodes, since a failover needs a second one. `entry` is the service whose assessment would try the other
+    faults.
     """
     single = len(nodes) == 1
     tips = [
-        *_ending(result),
+        *_advise_on_ending(result),
         *filter(None, [advise_after_alert_test(result)]),
-        *remedies.for_run(result, kind, nodes),
-        *_load(result.load),
-        *_workload(result, kind),
+        *remedies.advise_on_run(result, kind, nodes),
+        *_advise_on_uneven_load(result.load),
+        *_advise_on_missing_workload(result, kind),
     ]
     wanted = [fault for fault in TRIES if not (single and fault == "partition")]
     untested = [f for f in wanted if f not in tested and (supported is None or f in supported)]
@@ -63,7 +64,7 @@ def list_next_steps(
     return tips[:SHOWN] or [TRY_MORE]
 
 
-def _ending(result: Result) -> Iterator[Advice]:
+def _advise_on_ending(result: Result) -> Iterator[Advice]:
     faults_left = not result.evidence or any(fault.state != "clean" for fault in result.faults)
     if result.clean is False and faults_left:
         yield Advice("Rollback not verified. Check the active faults first.")
@@ -95,17 +96,17 @@ def _ending(result: Result) -> Iterator[Advice]:
         yield ADD_JOURNEY
 
 
-def _load(load: Load | None) -> Iterator[Advice]:
+def _advise_on_uneven_load(load: Load | None) -> Iterator[Advice]:
     nodes = load.balanced if load else ()
     shares = [node.after_share for node in nodes if node.after_share is not None]
     if len(shares) > 1 and max(shares) > 0.9 and any(node.before and not node.after for node in nodes):
         yield Advice("One node serves nearly all requests after rollback. Check client rebalancing.")
 
 
-def _workload(result: Result, kind: str) -> Iterator[Advice]:
+def _advise_on_missing_workload(result: Result, kind: str) -> Iterator[Advice]:
     if result.impact_basis == PROCESS_CHECKS:
         yield Advice(f"Add a journey that creates jobs for {result.target}, to measure delays and lost data.")
-    keeps_data = not why_not_compatible(kinds.of(kind).workload, kind) and not needs_requests(kind)
+    keeps_data = not why_not_compatible(kinds.facts_of(kind).workload, kind) and not needs_requests(kind)
     if (
         keeps_data
         and result.ending == "finished"

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from engine.assessment import kinds
 from engine.assessment.advice import causes, entry, libraries
 from engine.assessment.advice.advice import Advice
-from engine.assessment.advice.balancers import skipping_balancer
+from engine.assessment.advice.balancers import advise_on_skipped_nodes
 from engine.assessment.advice.choice import Store
 from engine.assessment.advice.lasting_errors import READ_ONLY
 from engine.formats import text
@@ -46,15 +46,17 @@ class Delay(NamedTuple):
     advice: Advice
 
 
-def parts_of(result: Result) -> OutageParts | None:
-    """Returns None unless a failover explains what users met, and its times are certain."""
-    parts = result.outage_parts or max(_at_entry(result), key=lambda each: each.total, default=None)
+def split_failover_outage(result: Result) -> OutageParts | None:
+    """Returns the parts of the users' outage, or None unless a failover with certain times explains it."""
+    parts = result.outage_parts or max(
+        _split_by_entry_checks(result), key=lambda each: each.total, default=None
+    )
     worst = result.users.faults[:1] if result.users else ()
     return parts if parts and not parts.in_doubt and worst in ((), (parts.fault,)) else None
 
 
-def _at_entry(result: Result) -> Iterator[OutageParts]:
-    """Without test clients, the checks of the target's entry address show when that reached each new leader."""
+def _split_by_entry_checks(result: Result) -> Iterator[OutageParts]:
+    """Yields the parts of each outage from the checks of the entry address, for runs without test clients."""
     probes, users = (
         [probe for probe in result.probes if probe.entry and not probe.service],
         result.user_recovery,
@@ -81,10 +83,14 @@ def _at_entry(result: Result) -> Iterator[OutageParts]:
         )
 
 
-def avoidable(store: Store, parts: OutageParts) -> list[Delay]:
-    """Returns the longest part first."""
+def avoidable_delays(store: Store, parts: OutageParts) -> list[Delay]:
+    """Returns the parts of the outage that advice can shorten, the longest first."""
     fault = next(fault for fault in store.result.faults if fault.id == parts.fault)
-    causes_by_part = {FAILOVER: _of_failover, ROUTING: _of_routing, APPLICATION: _of_application}
+    causes_by_part = {
+        FAILOVER: _explain_failover_delay,
+        ROUTING: _explain_routing_delay,
+        APPLICATION: _explain_application_delay,
+    }
     longest_first = sorted(parts.seconds.items(), key=lambda pair: -pair[1])
     delays = (causes_by_part[part](store, parts, fault) for part, took in longest_first if took >= MIN_PART)
     return list(filter(None, delays))
@@ -93,34 +99,37 @@ def avoidable(store: Store, parts: OutageParts) -> list[Delay]:
 def main_delay(store: Store, parts: OutageParts) -> Delay:
     """Returns the longest avoidable part, or else the failover itself."""
     itself = f"The failover itself took {text.seconds(parts.failover)}."
-    if delays := avoidable(store, parts):
+    if delays := avoidable_delays(store, parts):
         is_longest = parts.seconds[delays[0].part] >= parts.failover
         return delays[0] if is_longest else delays[0]._replace(sentence=f"{delays[0].sentence} {itself}")
     if parts.routing is None:
         sentence = f"New connections could write again after {text.seconds(parts.failover)}."
         return Delay(FAILOVER, UNAVOIDABLE, sentence, OF_HIDDEN_NODES)
     return Delay(
-        FAILOVER, UNAVOIDABLE, itself, causes.for_detection(store, store.result.faults, parts.failover)
+        FAILOVER,
+        UNAVOIDABLE,
+        itself,
+        causes.advise_on_detection_time(store, store.result.faults, parts.failover),
     )
 
 
 def delay_under(store: Store, fault: Fault) -> Delay | None:
     """Returns the main delay of this fault, if it hit the target and the run shows where the time went."""
-    parts = parts_of(store.result) if store.name == store.result.target else None
+    parts = split_failover_outage(store.result) if store.name == store.result.target else None
     return main_delay(store, parts) if parts and parts.fault == fault.id else None
 
 
-def _of_failover(store: Store, parts: OutageParts, fault: Fault) -> Delay | None:
-    advice = causes.for_detection(store, [fault], parts.failover)
+def _explain_failover_delay(store: Store, parts: OutageParts, fault: Fault) -> Delay | None:
+    advice = causes.advise_on_detection_time(store, [fault], parts.failover)
     if not advice.is_decisive:
         return None
     sentence = f"A new leader took writes only after {text.seconds(parts.failover)}."
     return Delay(FAILOVER, SLOW_FAILOVER, sentence, advice)
 
 
-def _of_routing(store: Store, parts: OutageParts, fault: Fault) -> Delay | None:
+def _explain_routing_delay(store: Store, parts: OutageParts, fault: Fault) -> Delay | None:
     seconds = parts.seconds[ROUTING]
-    if not (advice := entry.for_routing(store, parts.address, seconds)):
+    if not (advice := entry.advise_on_slow_routing(store, parts.address, seconds)):
         return None
     sentence = f"All new connections reached the new leader only {text.seconds(seconds)} after it took over."
     if not parts.failover:  # the former leader took the writes until its demotion
@@ -128,7 +137,8 @@ def _of_routing(store: Store, parts: OutageParts, fault: Fault) -> Delay | None:
     return Delay(ROUTING, SLOW_ROUTING, sentence, advice)
 
 
-def _of_application(store: Store, parts: OutageParts, fault: Fault) -> Delay:
+def _explain_application_delay(store: Store, parts: OutageParts, fault: Fault) -> Delay:
+    """Explains why users still failed after new connections could write: stuck or slow to reconnect."""
     result, seconds = store.result, parts.seconds[APPLICATION]
     earlier = f"{'' if parts.is_over else 'at least '}{text.seconds(seconds)}"
     sentence = f"New connections could write {earlier} before users were served again."
@@ -136,28 +146,32 @@ def _of_application(store: Store, parts: OutageParts, fault: Fault) -> Delay:
     is_read_only = any(READ_ONLY.search(each) for own in texts.values() for each in own)
     is_waiting = _waited_on_old_connections(result, fault)
     if (is_waiting or is_read_only) and not entry.closes_connections(store):
-        if advice := entry.for_old_connections(store):
+        if advice := entry.advise_on_old_connections(store):
             return Delay(APPLICATION, STUCK, sentence, advice)
         stuck = Delay(APPLICATION, STUCK, sentence, Advice(WITH_TIMEOUT if is_waiting else AFTER_READ_ONLY))
-        return _with_library(stuck, kinds.NO_TIMEOUT if is_waiting else "stale-primary", store, texts)
-    if balancer := skipping_balancer(result):
+        return _add_library_advice(stuck, kinds.NO_TIMEOUT if is_waiting else "stale-primary", store, texts)
+    if balancer := advise_on_skipped_nodes(result):
         return Delay(APPLICATION, SLOW_RECONNECT, sentence, balancer)
     halfway = parts.start + parts.total - seconds / 2
     is_on_and_off = any(
         parts.start < (each.end or halfway) < halfway for each in result.user_recovery.outages
     )
     late = Delay(APPLICATION, SLOW_RECONNECT, sentence, Advice(TEST_POOL if is_on_and_off else TRY_SOONER))
-    return _with_library(late, "stale-connection" if is_on_and_off else kinds.SLOW_RECOVERY, store, texts)
+    return _add_library_advice(
+        late, "stale-connection" if is_on_and_off else kinds.SLOW_RECOVERY, store, texts
+    )
 
 
 def _waited_on_old_connections(result: Result, fault: Fault) -> bool:
-    """Test clients that kept their connections show whether anything closed these in time."""
+    """Returns whether users hung on connections to the former leader. Test clients that kept their connections show
+    whether anything closed these in time.
+    """
     users, clients = result.users, result.application_clients
     if not users or not (users.timed_out or (users.p99_wait or 0.0) >= MIN_PART):
         return False
     if clients and clients.kept_wait > 2 * MIN_PART:  # else their library gave up by itself
         return clients.kept_wait >= MIN_PART + (clients.new.pause.duration if clients.new.pause else 0.0)
-    return causes.is_silent([fault])
+    return causes.has_silent_fault([fault])
 
 
 def _recorded_texts(result: Result, fault: Fault) -> dict[str, list[str]]:
@@ -169,10 +183,10 @@ def _recorded_texts(result: Result, fault: Fault) -> dict[str, list[str]]:
     return texts
 
 
-def _with_library(delay: Delay, like: str, store: Store, texts: dict[str, list[str]]) -> Delay:
+def _add_library_advice(delay: Delay, like: str, store: Store, texts: dict[str, list[str]]) -> Delay:
     """Adds the setting of the store's client library. `like` is the kind of finding whose fixes apply."""
     for service, own in texts.items():
-        if known := libraries.advice(like, store.kind, own):
+        if known := libraries.advise_on_library(like, store.kind, own):
             advice = delay.advice.followed_by(known.words)
             return delay._replace(advice=replace(advice, library=known.library, service=service))
     return delay

@@ -13,8 +13,9 @@ from engine.judge.result_parts.journey_result import FAILED
 PROOF = 8.0  # seconds of an outage that no check has noticed
 
 
-def without_wait(plan: Plan, step: Step, runs: Sequence[tuple[Step, Result]]) -> Step:
-    """Keeps the wait where the length itself may show more.
+def drop_wait_for_detection(plan: Plan, step: Step, runs: Sequence[tuple[Step, Result]]) -> Step:
+    """Stops the step's faults from waiting for a health check, once the checks have missed an outage. The wait stays
+    where its length may show more.
 
     A fallback needs time to set in. The client of a store may give up, or back off, only after some seconds.
     """
@@ -32,11 +33,12 @@ def without_wait(plan: Plan, step: Step, runs: Sequence[tuple[Step, Result]]) ->
     if not any(_has_missed_outage(result) for _, result in runs):
         return step
     return replace(
-        step, document={**step.document, "faults": list(map(_undetected, step.document["faults"]))}
+        step, document={**step.document, "faults": list(map(_remove_until_detected, step.document["faults"]))}
     )
 
 
 def _has_missed_outage(result: Result) -> bool:
+    """Returns whether journeys mostly failed under a long fault while all health checks passed."""
     long = {f.id for f in result.faults if (f.healing_at or 0.0) - f.injected_at >= PROOF}
     return any(
         under.fault in long and under.impact == FAILED and under.probes_stayed_up and not under.timed_out
@@ -46,6 +48,6 @@ def _has_missed_outage(result: Result) -> bool:
     )
 
 
-def _undetected(fault: Json) -> Json:
+def _remove_until_detected(fault: Json) -> Json:
     until = Until.read(fault["until"]) if "until" in fault else Until()
     return {**fault, "until": replace(until, detected=False).text()} if until.detected else fault

@@ -18,14 +18,14 @@ class Broken(NamedTuple):
     sentence: str  # without a period
 
 
-def now(
+def find_broken_now(
     plan: Plan, step: Step, result: Result, since: Sequence[tuple[Step, Result]], restarted: set[str]
 ) -> Broken:
-    """As `after`, with what the failed runs `since` that one have seen.
+    """Returns the services that are broken now, by `result` and by the failed runs `since` it.
 
     A run may reset connections before its first fault, and so break the callers of its own step.
     """
-    earlier = after(plan, step, result, restarted)
+    earlier = find_broken_after(plan, step, result, restarted)
     gone = since[-1][1].not_running
     if gone and stays_broken(result) and set(gone) == set(earlier.services):
         return earlier  # which also names the fault
@@ -40,38 +40,44 @@ def now(
     return earlier
 
 
-def after(plan: Plan, step: Step, result: Result, restarted: set[str]) -> Broken:
-    """Blames a service only for its own exit or failed check. Without either, any caller of the step may be the cause."""
+def find_broken_after(plan: Plan, step: Step, result: Result, restarted: set[str]) -> Broken:
+    """Returns the services that a run left broken. A service is blamed only for its own exit or failed check. Without
+    either, any caller of the step may be the cause.
+    """
     title = f" “{step.title}”" if step.questions else ""
     since = f" after{title}" if title else ""
     if left := [fault.text for fault in result.faults if fault.state == "unverified" and fault.text]:
         return Broken((step.service,), f"{step.service} is still broken{since}: {left[0].rstrip('.')}")
-    callers = each_call.left_broken(result) or step.callers or (step.service,)
-    if names := tuple(name for name in crashed(result) if name not in restarted):
+    callers = each_call.callers_left_broken(result) or step.callers or (step.service,)
+    if names := tuple(name for name in crashed_services(result) if name not in restarted):
         return Broken(names, f"{text.join(names)} crashed{f' during{title}' if title else ''}")
-    if names := tuple(name for name in _failing(plan, step, result) if name not in restarted):
+    if names := tuple(name for name in _failing_root_causes(plan, step, result) if name not in restarted):
         return Broken(names, f"{text.join(names)} {'is' if len(names) == 1 else 'are'} still broken{since}")
-    suspects = tuple(dict.fromkeys([*crashed(result), *_failing(plan, step, result), *callers]))
+    suspects = tuple(
+        dict.fromkeys([*crashed_services(result), *_failing_root_causes(plan, step, result), *callers])
+    )
     return Broken(suspects, f"The application does not work{since}")
 
 
-def crashed(result: Result) -> list[str]:
+def crashed_services(result: Result) -> list[str]:
     """Returns the services that an exit has left down. That of a child process counts only if their check fails."""
-    down = _with_failed_check(result)
+    down = _services_with_failed_check(result)
     gone = (row["service"] for row in final_exits(result) if not row.get("worker") or row["service"] in down)
     return list(dict.fromkeys([*gone, *(each.service for each in result.stopped if each.crashed)]))
 
 
-def _with_failed_check(result: Result) -> list[str]:
+def _services_with_failed_check(result: Result) -> list[str]:
     checks = (probe for probe in result.probes if not probe.journey and not probe.in_doubt)
     failing = (p.service or result.target for p in checks if any(o.end is None for o in p.outages))
     return list(dict.fromkeys([*failing, *(each.service for each in result.stopped)]))
 
 
-def _failing(plan: Plan, step: Step, result: Result) -> list[str]:
-    """A failed health page may only point at a service behind it: one that fails too, or the caller that met the fault."""
-    failing = _with_failed_check(result)
-    callers = each_call.left_broken(result) if each_call.is_step(step) else step.callers
+def _failing_root_causes(plan: Plan, step: Step, result: Result) -> list[str]:
+    """Returns the services with a failed check, except those whose health page may only point at a service behind them:
+    one that fails too, or the caller that met the fault.
+    """
+    failing = _services_with_failed_check(result)
+    callers = each_call.callers_left_broken(result) if each_call.is_call_step(step) else step.callers
 
     def is_in_front(name: str) -> bool:
         behind = {*failing, *(() if name in callers else callers)} - {name}

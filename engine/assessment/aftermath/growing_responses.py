@@ -9,7 +9,9 @@ GROWN = 1.5  # times the duration, or the size of the answer
 MIN_ADDED = 0.02  # seconds
 
 
-def slowed_request(before: Sequence[RequestCost], now: Sequence[RequestCost], *, after_outage: bool) -> str:
+def describe_slowed_request(
+    before: Sequence[RequestCost], now: Sequence[RequestCost], *, after_outage: bool
+) -> str:
     """Returns `GET /names now takes 412 ms, up from 8 ms`, or "" if no request is clearly slower.
 
     After an outage, the fault may have left it slow. Then only a longer answer shows that the data is the cause.

@@ -11,17 +11,21 @@ from engine.judge.result_parts.end_result import DOWN, KEPT, REMOVED, UNVERIFIED
 NODE, DATA = "node", "data"
 
 
-def after(results: Sequence[Result]) -> tuple[LeftBehind, ...]:
-    """`results` are in the order of their runs. A later run may have put right what an earlier one left."""
+def list_left_behind(results: Sequence[Result]) -> tuple[LeftBehind, ...]:
+    """Returns the broken nodes and test data that remain after the runs, which are given in order."""
     nodes = [
-        _about_nodes(service, state, names) for (service, state), names in _broken_nodes(results).items()
+        _describe_broken_nodes(service, state, names)
+        for (service, state), names in _broken_nodes(results).items()
     ]
-    data = [_about_data(service, state, own) for (service, state), own in _remaining_data(results).items()]
+    data = [
+        _describe_remaining_data(service, state, own)
+        for (service, state), own in _remaining_data(results).items()
+    ]
     return (*sorted(nodes, key=lambda left: left.state != DOWN), *data)
 
 
 def _broken_nodes(results: Sequence[Result]) -> dict[tuple[str, str], list[str]]:
-    """Returns their names by service and state. A node that never worked is not the assessment's doing."""
+    """Returns the broken nodes' names by service and state, except for nodes that never worked."""
     worked: set[tuple[str, str]] = set()
     states: dict[tuple[str, str], str] = {}
     sizes: Counter[str] = Counter()  # the most nodes that each service has had in one run
@@ -39,7 +43,7 @@ def _broken_nodes(results: Sequence[Result]) -> dict[tuple[str, str], list[str]]
     return broken
 
 
-def _about_nodes(service: str, state: str, names: Sequence[str]) -> LeftBehind:
+def _describe_broken_nodes(service: str, state: str, names: Sequence[str]) -> LeftBehind:
     subject = service if list(names) == [service] else f"{join(names)} of {service}"
     was, its, log, it = ("was", "its", "log", "it") if len(names) == 1 else ("were", "their", "logs", "them")
     if state == DOWN:
@@ -53,7 +57,7 @@ def _about_nodes(service: str, state: str, names: Sequence[str]) -> LeftBehind:
 
 
 def _remaining_data(results: Sequence[Result]) -> dict[tuple[str, str], list[WorkloadData]]:
-    """Returns it by service and state."""
+    """Returns the test data that no run has removed, by service and state."""
     written = [(result.target, result.test_data) for result in results if result.test_data]
     removed_later = {name for _, data in written for name in data.removed_earlier}
     remaining = defaultdict(list)
@@ -63,7 +67,7 @@ def _remaining_data(results: Sequence[Result]) -> dict[tuple[str, str], list[Wor
     return remaining
 
 
-def _about_data(service: str, state: str, data: Sequence[WorkloadData]) -> LeftBehind:
+def _describe_remaining_data(service: str, state: str, data: Sequence[WorkloadData]) -> LeftBehind:
     names = tuple(each.name for each in data)
     verb = {KEPT: "is kept", UNVERIFIED: "may be left"}.get(state, "is left")
     commands = [f"`{each.command}`" for each in data if each.command]

@@ -26,7 +26,7 @@ class Part(NamedTuple):
     shown: tuple[Shown, ...] = ()
 
     def fault(self, result: Result) -> Fault:
-        """A finding's fault is the one try whose logs were kept apart."""
+        """Returns the arrow's fault, or for a finding the one try whose logs were kept apart."""
         whole = next(fault for fault in result.faults if fault.id == self.arrow.fault)
         if not self.shown:
             return whole
@@ -35,7 +35,7 @@ class Part(NamedTuple):
         return replace(whole, id=id, injected_at=cell.began, healing_at=cell.began, healed_at=cell.began)
 
     def result(self, whole: Result) -> Result:
-        """Keeps the exits of the finding's try, or else the crashes of the arrow's caller."""
+        """Narrows the run's result to this part, with the exits of its try or else its caller's crashes."""
         cells = [each.result for each in self.shown[:1]]
         late = rows.SHUTDOWN if any(each.problem.is_lasting for each in self.shown[:1]) else 1
         exits = [
@@ -56,6 +56,7 @@ class Part(NamedTuple):
         )
 
     def under(self, journey: str, fault: str) -> JourneyUnderFault:
+        """Returns how a journey fared under this part's fault, in the form that the rules read."""
         own = [each for each in self.shown if each.row.journey == journey][:1]
         request = own[0].result.request if own else None
         return JourneyUnderFault(
@@ -77,7 +78,8 @@ class Part(NamedTuple):
         )
 
 
-def parts(result: Result) -> Iterator[Part]:
+def split_into_parts(result: Result) -> Iterator[Part]:
+    """Yields one part for each caller and dependency, and one for each defect or risk in its calls."""
     for arrow in result.traced_arrows:
         yield Part(arrow)
         groups: dict[tuple[str, str, str], list[Shown]] = {}

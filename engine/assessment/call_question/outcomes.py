@@ -72,7 +72,7 @@ GAPS = {
 }
 
 
-def found(observation: Observation, part: Part) -> Iterator[tuple[str, Found]]:
+def build_finding(observation: Observation, part: Part) -> Iterator[tuple[str, Found]]:
     """Yields the kind and the finding of a part that has one."""
     for row, cell, problem in part.shown[:1]:
         kind, service = problem.kind, problem.service or row.service
@@ -90,9 +90,13 @@ def found(observation: Observation, part: Part) -> Iterator[tuple[str, Found]]:
             )
         names = list(dict.fromkeys(each.row.journey for each in part.shown))
         journeys = [j for name in names for j in observation.journeys if j.name == name]
-        if kind == checks.NO_RECONNECT and journeys and breakers.holds_back(observation, journeys[0]):
+        if (
+            kind == checks.NO_RECONNECT
+            and journeys
+            and breakers.is_held_back_by_breaker(observation, journeys[0])
+        ):
             kind = kinds.SLOW_RECOVERY
-            sentence += f". {breakers.sentence(service, row.dependency)}"
+            sentence += f". {breakers.describe_open_breaker(service, row.dependency)}"
         has_failed = any(each.result.request for each in part.shown)
         exits = observation.crashes(service) if kind == checks.CRASH else []
         yield (
@@ -102,7 +106,7 @@ def found(observation: Observation, part: Part) -> Iterator[tuple[str, Found]]:
                 sentence,
                 journeys,
                 share=float(problem.is_lasting),
-                fix=_fix(row, problem.kind, is_risk=problem.level == traced_calls.RISK).format(
+                fix=_choose_fix(row, problem.kind, is_risk=problem.level == traced_calls.RISK).format(
                     service=service
                 ),
                 effect=problem.effect,
@@ -110,15 +114,17 @@ def found(observation: Observation, part: Part) -> Iterator[tuple[str, Found]]:
                 is_risk=problem.level == traced_calls.RISK,
                 is_certain=True,
                 directness=DIRECTNESS + 1 if cell.period else DIRECTNESS,
-                harm=crash.harm(observation, exits, is_down=problem.is_lasting, has_failed=has_failed),
-                suffix=next(iter(crash.by_traceback(observation, exits)), ""),
+                harm=crash.lowered_harm(
+                    observation, exits, is_down=problem.is_lasting, has_failed=has_failed
+                ),
+                suffix=next(iter(crash.group_by_traceback(observation, exits)), ""),
                 call=row.call,
                 shown_by=tuple(each.row.entry(each.result.fault) for each in part.shown),
             ),
         )
 
 
-def _fix(row: traced_calls.TracedCall, kind: str, *, is_risk: bool) -> str:
+def _choose_fix(row: traced_calls.TracedCall, kind: str, *, is_risk: bool) -> str:
     is_mail = row.protocol == "smtp" and row.writes
     if is_risk and kind == checks.PARTIAL and not is_mail:
         return LEFT_WRITE
@@ -129,17 +135,20 @@ def _fix(row: traced_calls.TracedCall, kind: str, *, is_risk: bool) -> str:
     return ENDLESS_MAIL if row.protocol == "smtp" else REPEATED_WRITE
 
 
-def gaps(observation: Observation, part: Part) -> Iterator[NotMeasured]:
+def list_gaps(observation: Observation, part: Part) -> Iterator[NotMeasured]:
+    """Yields what the run left undecided about the calls between one caller and its dependency."""
     arrow, rows = part.arrow, steps.rows_of(part.arrow, observation.result)
-    if arrow.stopped and (not arrow.traced or _with_result(rows, traced_calls.LEFT_OUT)):
+    if arrow.stopped and (not arrow.traced or _rows_with_result(rows, traced_calls.LEFT_OUT)):
         remedy = GAPS[traced_calls.LEFT_OUT][1] if arrow.out_of_time else "Fix that, and assess again."
         yield NotMeasured(f"Not all calls were tried: {text.uncapitalize(arrow.stopped)}", remedy)
     elif not any(row.journey for row in rows) and not arrow.narrowed:
         why = "No journey makes a call" if arrow.steady else "No call is made in every request"
         yield NotMeasured(f"{why} from {arrow.service} to {arrow.dependency}")
     for result, (reason, remedy) in GAPS.items():
-        if (own := _with_result(rows, result)) and not (arrow.stopped and result == traced_calls.LEFT_OUT):
-            count = f"{text.count(len(own), 'fault')} on {_named(own)}"
+        if (own := _rows_with_result(rows, result)) and not (
+            arrow.stopped and result == traced_calls.LEFT_OUT
+        ):
+            count = f"{text.count(len(own), 'fault')} on {_name_or_count_calls(own)}"
             yield NotMeasured(text.capitalize(reason.format(count=count)), remedy)
     problems = [(row, p) for row in rows for each in row.results for p in each.problems]
     every = (p for row in observation.result.traced_calls for each in row.results for p in each.problems)
@@ -151,7 +160,8 @@ def gaps(observation: Observation, part: Part) -> Iterator[NotMeasured]:
     for kind in dict.fromkeys(p.kind for _, p in problems if p.kind not in confirmed):
         own = [row for row, p in problems if p.kind == kind]
         yield NotMeasured(
-            f"Only some attempts showed {kind}, on {_named(own)}", "See the run for these attempts."
+            f"Only some attempts showed {kind}, on {_name_or_count_calls(own)}",
+            "See the run for these attempts.",
         )
 
 
@@ -159,17 +169,17 @@ def _has_exited(observation: Observation) -> bool:
     return bool(observation.result.measurements.get("exits"))
 
 
-def _with_result(rows: Sequence[traced_calls.TracedCall], result: str) -> list[traced_calls.TracedCall]:
+def _rows_with_result(rows: Sequence[traced_calls.TracedCall], result: str) -> list[traced_calls.TracedCall]:
     return [row for row in rows for each in row.results if each.result == result]
 
 
-def _named(rows: Sequence[traced_calls.TracedCall]) -> str:
+def _name_or_count_calls(rows: Sequence[traced_calls.TracedCall]) -> str:
     names = list(dict.fromkeys(row.call for row in rows))
     return text.join(names) if len(names) <= MAX_NAMED else text.count(len({row.id for row in rows}), "call")
 
 
-def but_for(observation: Observation, part: Part, crashes: tuple[str, ...]) -> Cleared:
-    """Other crashes are gone from the cells without an exit, and from the one whose traceback is known."""
+def clear_other_crashes(observation: Observation, part: Part, crashes: tuple[str, ...]) -> Cleared:
+    """Clears crashes other than `crashes` for the cells without an exit, and the one with a known traceback."""
     entries = tuple(
         row.entry(each.fault)
         for row in steps.rows_of(part.arrow, observation.result)
@@ -188,8 +198,10 @@ def but_for(observation: Observation, part: Part, crashes: tuple[str, ...]) -> C
     )
 
 
-def cleared(observation: Observation, part: Part) -> Iterator[Cleared]:
-    """A table with gaps closes only the findings whose own cells it has."""
+def list_cleared(observation: Observation, part: Part) -> Iterator[Cleared]:
+    """Yields the kinds of finding that the tried calls rule out. A table with gaps closes only the findings whose own
+    cells it has.
+    """
     arrow, result = part.arrow, observation.result
     rows = [row for row in steps.rows_of(arrow, result) if row.results]
     cells = [(row, each) for row in rows for each in row.results]

@@ -13,16 +13,17 @@ FAULT = "fail-call"
 RECOVERY_TIMEOUT = "20s"  # the tries have waited for a broken application themselves
 
 
-def is_step(step: Step) -> bool:
+def is_call_step(step: Step) -> bool:
     return step.key == EACH_CALL
 
 
 def arrow_of(step: Step, fault: Json) -> tuple[str, str]:
+    """Returns the caller and the dependency whose calls the fault hits."""
     return fault.get("service", step.service), fault[FAULT]["to"]
 
 
-def overlapping(step: Step, recovery: float) -> Step:
-    """Its faults are active together, so they share one limit and one wait of `recovery` seconds."""
+def share_time_limits(step: Step, recovery: float) -> Step:
+    """Shortens the step, whose faults run together and share one limit and one `recovery` wait in seconds."""
     duration = round(step.duration - (len(step.questions) - 2) * recovery, 1)
     return replace(
         step,
@@ -32,7 +33,7 @@ def overlapping(step: Step, recovery: float) -> Step:
     )
 
 
-def narrowed(step: Step, services: Collection[str], entries: Sequence[str] = ()) -> Step | None:
+def narrow_step(step: Step, services: Collection[str], entries: Sequence[str] = ()) -> Step | None:
     """Keeps the calls from or to `services`, or all if there are none. With `entries`, only these are tried."""
     faults = [
         {**fault, FAULT: {**fault[FAULT], "only": [*entries]}} if entries else fault
@@ -43,7 +44,7 @@ def narrowed(step: Step, services: Collection[str], entries: Sequence[str] = ())
 
 
 def with_faults(step: Step, faults: list[Json]) -> Step | None:
-    """Returns None without any."""
+    """Returns the step with only these faults and their share of its duration, or None without any."""
     share = (len(faults) + 2) / (len(step.questions) + 2)
     part = replace(
         step,
@@ -64,7 +65,9 @@ def rows_of(arrow: traced_calls.CallArrow, result: Result) -> list[traced_calls.
 
 
 def replaces_lost_response(arrow: traced_calls.CallArrow, rows: Sequence[traced_calls.TracedCall]) -> bool:
-    """Whether the passes agree, and each response that may confirm a write was lost with a clear result."""
+    """Returns whether the call table makes the lost-response question needless: the passes agree, and each response that
+    may confirm a write was lost with a clear result.
+    """
     own = [row for row in rows if row.journey]
     results = (each for row in own if row.writes or not row.protocol for each in row.results)
     is_decided = all(
@@ -75,8 +78,8 @@ def replaces_lost_response(arrow: traced_calls.CallArrow, rows: Sequence[traced_
     return bool(own) and arrow.steady and not arrow.narrowed and is_decided
 
 
-def replaced(plan: Plan, tries: Iterable[Try]) -> Iterator[tuple[Step, str]]:
-    """Yields each step with its question that needs no run."""
+def replaced_questions(plan: Plan, tries: Iterable[Try]) -> Iterator[tuple[Step, str]]:
+    """Yields each step with the question that the call table has answered, so that it needs no run."""
     arrows = {
         (arrow.service, arrow.dependency)
         for one in tries
@@ -88,7 +91,7 @@ def replaced(plan: Plan, tries: Iterable[Try]) -> Iterator[tuple[Step, str]]:
     return ((step, LOST_RESPONSE) for step in steps if LOST_RESPONSE in step.asked)
 
 
-def left_broken(result: Result) -> tuple[str, ...]:
-    """The callers whose failed call has ended the tries."""
+def callers_left_broken(result: Result) -> tuple[str, ...]:
+    """Returns the callers that stayed broken after a failed call, which ended the tries."""
     rows = (row for row in result.traced_calls for each in row.results for p in each.problems if p.is_lasting)
     return tuple(dict.fromkeys(row.service for row in rows))

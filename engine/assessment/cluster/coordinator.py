@@ -22,7 +22,7 @@ class Coordinator(NamedTuple):
     callers: int = 0  # members that the store itself sees
 
     def known(self, store: Target) -> Target:
-        """Raises Refused unless a fault can name all members."""
+        """Returns the coordinator's service. Raises Refused unless a fault can name all its members."""
         name = managers.coordinator_of(store)
         if self.service and self.callers > len(self.service.nodes):
             raise Refused(
@@ -54,11 +54,11 @@ class Coordinator(NamedTuple):
         )
 
 
-def of(store: Target, others: Sequence[Target], *, live: bool) -> Coordinator | None:
-    """Returns None if the nodes need nothing but each other to replace their leader."""
+def find_coordinator(store: Target, others: Sequence[Target], *, live: bool) -> Coordinator | None:
+    """Returns the store's coordinator, or None if its nodes replace their leader by themselves."""
     node, callers = store.nodes[0], 0
     with suppress(EngineError):
         callers = len(managers.electors(node)) if live else 0
     if service := managers.coordinator_among(store, others):
-        return Coordinator(service, neighbors.of(store, service, live=live), callers)
-    return Coordinator(None, {}) if callers or managers.of(node, "") else None
+        return Coordinator(service, neighbors.colocated_nodes(store, service, live=live), callers)
+    return Coordinator(None, {}) if callers or managers.manager_of(node, "") else None

@@ -17,7 +17,7 @@ VARIABLE = re.compile(r"([A-Za-z_]\w*)=(.*)", re.ASCII | re.DOTALL)
 OF_SHELL = {"|", "||", "&", "&&", ";", "<", ">", ">>"}
 
 
-def read(given: object, where: str = OPTION) -> str:
+def read_command(given: object, where: str = OPTION) -> str:
     """Returns the command as it may be stored, with the secrets among its variables sealed. Raises BadInput."""
     if given is None or given == "":
         return ""
@@ -26,7 +26,7 @@ def read(given: object, where: str = OPTION) -> str:
             given = shlex.join(map(str, given))
         if not isinstance(given, str):
             raise ValueError("Enter a program with its arguments.")
-        fault = dump(_fault(given))
+        fault = dump(_build_fault(given))
     except BadInput as error:
         raise BadInput([Problem(where, each.message) for each in error.problems]) from None
     except ValueError as error:
@@ -35,8 +35,8 @@ def read(given: object, where: str = OPTION) -> str:
     return shlex.join([*variables, *fault["command"]])
 
 
-def parameters(line: str) -> Json:
-    """Returns those of the fault. Words such as `AWS_PROFILE=staging` before the program set variables."""
+def parse_fault_parameters(line: str) -> Json:
+    """Splits a command line into the fault's parameters. Leading words like `A=b` set variables."""
     try:
         words = shlex.split(line)
     except ValueError:
@@ -51,18 +51,20 @@ def parameters(line: str) -> Json:
 
 
 def privileges_of(line: str) -> list[Privilege]:
-    """Returns the program that it runs and the secrets that it reads."""
-    return [replace(each, where=OPTION) for each in privileges(_fault(line))] if line else []
+    """Returns the program that the command runs and the secrets that it reads."""
+    return [replace(each, where=OPTION) for each in privileges(_build_fault(line))] if line else []
 
 
-def suits(service: Target) -> bool:
+def can_identify_server(service: Target) -> bool:
     """Returns whether chaosboard can tell that the server of such a service has changed."""
-    return any(service.kind in drivers.REGISTRY.get(name).kinds for name in drivers.offering(Identify))
+    return any(
+        service.kind in drivers.REGISTRY.get(name).kinds for name in drivers.drivers_offering(Identify)
+    )
 
 
 def refuse_unsuited(service: Target) -> None:
     """Raises BadInput for an application, and for a store whose server can't be identified."""
-    if not suits(service):
+    if not can_identify_server(service):
         why = (
             f"{service.name} is not a PostgreSQL, MySQL, MariaDB, Redis or MongoDB store. Assess the store itself. "
             "To see what users notice, choose “Fail over” in Add test."
@@ -70,5 +72,5 @@ def refuse_unsuited(service: Target) -> None:
         raise BadInput([Problem(OPTION, why)])
 
 
-def _fault(line: str) -> faults.Fault:
-    return build(faults.REGISTRY.get(FAULT), parameters(line))
+def _build_fault(line: str) -> faults.Fault:
+    return build(faults.REGISTRY.get(FAULT), parse_fault_parameters(line))

@@ -13,8 +13,8 @@ USUAL = 3.0  # seconds
 TRAITS = Trait.ENDS_NODE | Trait.KILLS | Trait.NEEDS_FAILOVER
 
 
-def crashes(store: Store, *followers: int | FollowerKind) -> list[Scenario]:
-    """Kills the followers in turn. Each is given by its kind, or by its place in the order of the kinds."""
+def plan_follower_crashes(store: Store, *followers: int | FollowerKind) -> list[Scenario]:
+    """Returns scenarios that kill the followers in turn. Each is given by its kind or its position."""
 
     def crash(parameters: Json) -> Asking:
         way = store.until_writes_resume("kill", parameters)
@@ -32,4 +32,8 @@ class FurtherFollowerCrash(ClusterQuestion):
     applies_to = "a cluster that has this kind of follower beside another kind"
 
     def faults(self, store: Store) -> list[Scenario]:
-        return crashes(store, self.kind) if self.kind in set(store.followers) - {*store.followers[:1]} else []
+        return (
+            plan_follower_crashes(store, self.kind)
+            if self.kind in set(store.followers) - {*store.followers[:1]}
+            else []
+        )

@@ -33,8 +33,8 @@ class Reads(NamedTuple):
     stale_for: float = 0.0
 
 
-def pause(result: Result) -> Pause | None:
-    """A single server has no `cluster`, so the outage of its clients counts."""
+def longest_write_pause(result: Result) -> Pause | None:
+    """Returns the longest time without writes. For a single server, that is its clients' outage."""
     recovery = result.user_recovery
     if result.cluster:
         if not (own := result.cluster.pause):
@@ -60,9 +60,9 @@ def pause(result: Result) -> Pause | None:
     return Pause(duration, resumed, in_doubt, after, max([0.0, *waits]))
 
 
-def ending(question: str) -> str:
+def name_rollback(question: str) -> str:
     """Names the rollback of a question's fault, to follow the word "after"."""
-    traits = questions.named(question).traits
+    traits = questions.get_question(question).traits
     if questions.Trait.ENDS_NODE in traits:
         return "the restart"
     if questions.Trait.FREEZES_NODE in traits:
@@ -72,14 +72,14 @@ def ending(question: str) -> str:
     return "the partition ended" if questions.Trait.ISOLATES in traits else "the failure ended"
 
 
-def two_leaders(result: Result) -> float:
+def two_leader_seconds(result: Result) -> float:
     """Returns the seconds of the longest period with two leaders on the run's timeline, or 0."""
     periods = timeline.two_leaders(result, result.duration or 0.0)
     return round(max((period.end - period.start for period in periods), default=0.0), 6)
 
 
-def leaders(result: Result) -> tuple[str, ...]:
-    """Returns them in their order. A successor that most nodes never agreed on still counts if it took writes."""
+def successive_leaders(result: Result) -> tuple[str, ...]:
+    """Returns the run's leaders in order. A successor that took writes counts even without a majority."""
     if not (result.cluster and (first := result.cluster.leader)):
         return ()
     if changes := [change.to for change in result.leader_changes if change.to]:
@@ -88,13 +88,15 @@ def leaders(result: Result) -> tuple[str, ...]:
     return (first, *successors, first) if successors else (first,)
 
 
-def lost(result: Result) -> int | None:
-    """Returns None if the data was not read at the end."""
+def count_lost_writes(result: Result) -> int | None:
+    """Returns the number of lost writes, or None if the data was not read at the end."""
     return result.operations.lost if result.operations and result.operations.acknowledged else None
 
 
-def reads(result: Result) -> Reads:
-    """Lost writes have their own figure, so a read that lacks only those is correct."""
+def classify_reads(result: Result) -> Reads:
+    """Returns whether reads were correct, stale, uncommitted or wrong. Lost writes have their own figure, so a read that
+    lacks only those is correct.
+    """
     if result.locks:
         return Reads()
     violated = (check for check in result.checks if check.verdict is Verdict.VIOLATED)
@@ -135,18 +137,23 @@ def nodes_back_after(result: Result) -> float | None:
 
 
 def compares_clients(question: str) -> bool:
-    """Whether the longest pauses of two kinds of clients have the same cause, and a leader that they could find."""
-    traits = questions.named(question).traits
+    """Returns whether the pauses of kept and new connections are comparable under this question: they have the same
+    cause, and there is a leader to find.
+    """
+    traits = questions.get_question(question).traits
     is_hidden = traits == questions.Trait.HITS_COORDINATOR
     return not (is_hidden or questions.Trait.REPEATS_FAILOVER in traits)
 
 
 def may_block_only_new(question: str) -> bool:
-    """Whether the store itself may be the reason that new connections can't write, while open ones can."""
-    return not compares_clients(question) or questions.Trait.STALLS_DISK in questions.named(question).traits
+    """Returns whether the store itself may keep new connections from writing, while open ones can."""
+    return (
+        not compares_clients(question)
+        or questions.Trait.STALLS_DISK in questions.get_question(question).traits
+    )
 
 
 def is_alone(result: Result, nodes: int) -> bool:
-    """Whether the fault ended all nodes, so that none could take over."""
+    """Returns whether a fault ended all nodes, so that none could take over."""
     own = (fault for fault in result.faults if not fault.service)
     return any(fault.has(FaultTrait.ENDS_NODE) and len(fault.nodes) >= nodes for fault in own)

@@ -22,21 +22,23 @@ class NetworkQuestion(ClusterQuestion):
     traits: ClassVar[Trait] = Trait.SPARES_LEADER
 
     def own_test(self, store: Store) -> Json:
-        """A node that is back may still depose the leader. The longer it was away, the later it connects again."""
-        stable = f"{_aftermath(store)}s"
+        """Extends the wait for stability, since a node that is back may still depose the leader. The longer it was away,
+        the later it connects again.
+        """
+        stable = f"{_aftermath_seconds(store)}s"
         return {"recovery": {"timeout": f"{store.recovery_timeout}s", "stable": stable, "after_each": True}}
 
 
-def past_timeout(store: Store, kind: str, parameters: Json) -> list[Scenario]:
+def plan_fault_past_timeout(store: Store, kind: str, parameters: Json) -> list[Scenario]:
     """Returns a fault that lasts long enough for a node to miss its leader, and to act on that."""
-    seconds = _duration(store)
-    usual = seconds + _aftermath(store) - 1  # the estimate of each run has 1 s for that
+    seconds = _fault_seconds(store)
+    usual = seconds + _aftermath_seconds(store) - 1  # the estimate of each run has 1 s for that
     return [[Asking(kind, parameters, usual, seconds + MARGIN, Until(seconds))]]
 
 
-def _duration(store: Store) -> int:
+def _fault_seconds(store: Store) -> int:
     return max(math.ceil(IF_UNKNOWN if store.detection is None else store.detection), MIN_DURATION)
 
 
-def _aftermath(store: Store) -> int:
-    return min(round(AFTERMATH * _duration(store)), MAX_AFTERMATH)
+def _aftermath_seconds(store: Store) -> int:
+    return min(round(AFTERMATH * _fault_seconds(store)), MAX_AFTERMATH)

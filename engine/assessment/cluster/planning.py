@@ -50,7 +50,7 @@ class StorePlan(NamedTuple):
     store: Store
 
 
-def plan(
+def plan_store(
     service: Target,
     options: Options,
     first_possible: FirstPossible,
@@ -58,7 +58,9 @@ def plan(
     live: bool,
     others: Sequence[Target] = (),
 ) -> StorePlan | None:
-    """`first_possible` raises an EngineError if no scenario can run. Raises BadInput for options that don't fit."""
+    """Plans a step for each question about a store, or returns None for another service. `first_possible` raises an
+    EngineError if no scenario can run. Raises BadInput for options that don't fit.
+    """
     if options.failover_command:
         failover_command.refuse_unsuited(service)
     if not (is_store(service) and service.nodes):
@@ -70,15 +72,15 @@ def plan(
         usage = usage if obstacle else usage_of(service, options.like, live=live)
     except Refused as error:
         obstacle = error
-    access = connection.planned(service, others, live=live and not obstacle)
+    access = connection.plan_access(service, others, live=live and not obstacle)
     store = describe_store(service, usage, live=live)._replace(
         first_node=connection.first_node(access), failover_command=options.failover_command
     )
-    store = store._replace(pods=pods.read(service)) if live else store
+    store = store._replace(pods=pods.read_pods(service)) if live else store
     if store.has_leader and store.detection != 0:
-        store = store._replace(coordinator=coordinator.of(service, others, live=live))
+        store = store._replace(coordinator=coordinator.find_coordinator(service, others, live=live))
     steps, refusals = [], dict[str, EngineError]()
-    for name, question in _in_turn(store):
+    for name, question in _ordered_questions(store):
         try:
             if question.is_wanted(options) and (scenarios := question.faults(store)):
                 if obstacle:
@@ -87,12 +89,12 @@ def plan(
                     raise ONLY_COMMAND
                 pods.refuse_without_access(service, question.traits)
                 scenario = first_possible(service, question.keep_for_rto(scenarios, options))
-                steps.append(_step(name, question, store, scenario, options))
+                steps.append(_build_step(name, question, store, scenario, options))
         except EngineError as error:
             refusals[name] = error
     if usage.behind_routers:
         refusals[""] = usage.behind_routers
-    connects = connection.described(access) if steps else ""
+    connects = connection.describe_access(access) if steps else ""
     tested = StoreSetup(
         usage.words if steps else "",
         store.has_leader,
@@ -103,34 +105,37 @@ def plan(
     if (found := store.coordinator) and found.service and any(map(_hits_coordinator, steps)):
         beside = {node: len(members) for node, members in found.beside.items()}
         tested = replace(tested, coordinator=found.service.name, members_beside=beside)
-    return StorePlan(tested, steps, refusals, _check(store) if steps else None, store)
+    return StorePlan(tested, steps, refusals, _build_check_step(store) if steps else None, store)
 
 
 def _hits_coordinator(step: Step) -> bool:
     return any("service" in fault for fault in step.document["faults"])
 
 
-def _in_turn(store: Store) -> list[tuple[str, ClusterQuestion]]:
+def _ordered_questions(store: Store) -> list[tuple[str, ClusterQuestion]]:
     """Returns the questions in the order of their steps. The one without a failure stays the first."""
-    calm, *failures = cluster_questions.every().items()
+    calm, *failures = cluster_questions.all_cluster_questions().items()
     return [calm, *sorted(failures, key=lambda each: not (store.is_in_pods and each[1].is_first_in_pods))]
 
 
 def replaces_other_steps(planned: StorePlan | None, only: Iterable[str]) -> bool:
-    """Health checks under the same faults would add nothing, unless `only` asks for them, as for an older finding."""
+    """Returns whether the store's steps replace those with health checks, which would add nothing under the same faults.
+    `only` can still ask for those, as for an older finding.
+    """
     if not (planned and planned.steps):
         return False
-    own = {planned.steps[0].service, *cluster_questions.every()}
-    keys = {store_key(planned.steps[0].service, name) for name in cluster_questions.every()}
+    own = {planned.steps[0].service, *cluster_questions.all_cluster_questions()}
+    keys = {store_key(planned.steps[0].service, name) for name in cluster_questions.all_cluster_questions()}
     return all(word in own or word.removesuffix(PART) in keys for word in only)
 
 
-def of_coordinator(store: Target, name: str) -> NotTested:
+def coordinator_gap(store: Target, name: str) -> NotTested:
     reason = f"{name} itself is not part of the assessment of {store.name}."
     return NotTested(name, name, "", reason, f"Assess {name} on its own.")
 
 
 def describe_store(service: Target, usage: Usage, *, live: bool) -> Store:
+    """Returns what planning needs to know of a store: its leader, followers and failover timeouts."""
     if len(service.nodes) == 1:
         return Store(service, False, 0.0, 0.0, usage)
     default = managers.stock_failover(service.kind)
@@ -141,7 +146,7 @@ def describe_store(service: Target, usage: Usage, *, live: bool) -> Store:
     is_leaderless = usage.behind_routers or (live and failover.is_leaderless(service))
     is_led = has_leader(service) and not is_leaderless
     leader = checks.leader(service) if is_led and live else None
-    followers = follower_kinds.of(service, leader) if leader else {}
+    followers = follower_kinds.followers_of(service, leader) if leader else {}
     return Store(
         service,
         is_led,
@@ -153,7 +158,9 @@ def describe_store(service: Target, usage: Usage, *, live: bool) -> Store:
     )
 
 
-def _step(name: str, question: ClusterQuestion, store: Store, scenario: Scenario, options: Options) -> Step:
+def _build_step(
+    name: str, question: ClusterQuestion, store: Store, scenario: Scenario, options: Options
+) -> Step:
     service, limit = store.service.name, options.max_durations.get(store.service.name)
     title = question.title(len(store.service.nodes), has_leader=store.has_leader)
     longest = sum(way.longest for way in scenario if not way.during)
@@ -163,7 +170,7 @@ def _step(name: str, question: ClusterQuestion, store: Store, scenario: Scenario
     ]
     document |= question.own_test(store)
     if not scenario:
-        document |= {"baseline": f"{CALM:g}s", "workload": _freshness(store) or document["workload"]}
+        document |= {"baseline": f"{CALM:g}s", "workload": _freshness_workload(store) or document["workload"]}
     duration = START_AND_END + (BASELINE + sum(way.usual for way in scenario) if scenario else CALM)
     duration += question.setup * len(store.service.nodes)
     return Step(
@@ -185,7 +192,7 @@ def document_for_failure(
     store: Store, title: str, longest: float, others: Iterable[str], options: Options
 ) -> Json:
     """Returns the experiment without its faults, which may also hit the services `others`."""
-    document = _document(store, f"{store.service.name}: {uncapitalize(title)}", longest)
+    document = _base_document(store, f"{store.service.name}: {uncapitalize(title)}", longest)
     for other in others:
         # Its usual probe may need a login, write data, or follow a member to the store's leader.
         document["steady_state"].append(
@@ -195,13 +202,13 @@ def document_for_failure(
     return document if options.objectives.limits_loss else document | {"expect": {"lost_writes": 0}}
 
 
-def _check(store: Store) -> Step:
+def _build_check_step(store: Store) -> Step:
     name = store.service.name
-    document = _document(store, f"Check {name}", 0.0) | {"baseline": "1s"}
+    document = _base_document(store, f"Check {name}", 0.0) | {"baseline": "1s"}
     return Step(CHECK, name, name, {}, document, START_AND_END, document["name"], writes_data=True)
 
 
-def _document(store: Store, name: str, longest: float) -> Json:
+def _base_document(store: Store, name: str, longest: float) -> Json:
     service = store.service
     check: Json = {"probe": dict([probe_of(service)]), "every": "200ms"}
     return {
@@ -219,10 +226,12 @@ def _document(store: Store, name: str, longest: float) -> Json:
 
 
 def workload_for(store: Store, longest: float) -> Json:
-    """Each write has a value of its own if the store's client has sets or queues, so that every loss shows."""
+    """Returns the store's workload. It prefers sets or queues, whose unique values show every loss."""
     kind, usage = store.service.kind, store.usage
     fitting = (
-        name for name in (kinds.of(kind).workload, "set", "register") if not why_not_compatible(name, kind)
+        name
+        for name in (kinds.facts_of(kind).workload, "set", "register")
+        if not why_not_compatible(name, kind)
     )
     name = next(fitting)
     rate = max(MIN_RATE, min(RATE, int(MAX_WRITES / max(longest, 1))))
@@ -240,7 +249,7 @@ def workload_for(store: Store, longest: float) -> Json:
     return {name: parameters}
 
 
-def _freshness(store: Store) -> Json:
+def _freshness_workload(store: Store) -> Json:
     """Returns the workload that finds stale reads best, or nothing if the store has no single keys."""
     if why_not_compatible("register", store.service.kind):
         return {}

@@ -28,7 +28,7 @@ def are_pods(service: Target) -> bool:
     return all(isinstance(control(node), Delete) for node in service.nodes)
 
 
-def read(service: Target) -> Pods:
+def read_pods(service: Target) -> Pods:
     """Asks the cluster about the first pod that exists."""
     for node in service.nodes:
         with suppress(EngineError):
@@ -39,11 +39,11 @@ def read(service: Target) -> Pods:
 
 def runs_hook(plan: Plan, question: str) -> bool:
     """Returns whether the question deletes pods of the plan's store that have a `preStop` hook."""
-    deletes = questions.named(question).traits & (Trait.DELETES | Trait.ROLLS)
+    deletes = questions.get_question(question).traits & (Trait.DELETES | Trait.ROLLS)
     return bool(deletes and plan.store and plan.store.has_stop_hook)
 
 
-def with_hook(finding: Finding, plan: Plan) -> Finding:
+def add_hook_to_fix(finding: Finding, plan: Plan) -> Finding:
     """Points the fix to the hook, if that ran in the failure that the finding quotes."""
     return replace(finding, fix=f"{HOOK} {finding.fix}") if runs_hook(plan, finding.question) else finding
 
@@ -60,6 +60,7 @@ def refuse_without_access(service: Target, traits: Trait) -> None:
 
 
 def _failure_inside(node: Node, traits: Trait) -> str:
+    """Names the failure if it needs access to the inside of the node's pod, or else returns ""."""
     if Trait.KILLS in traits:
         return "A crash"
     if Trait.FREEZES_NODE in traits:

@@ -58,16 +58,16 @@ class Store(NamedTuple):
 
     @property
     def has_peers(self) -> bool:
-        """Whether its nodes talk to each other. Routers don't."""
+        """Returns whether the store's nodes talk to each other. Routers don't."""
         return not (self.is_single or self.usage.behind_routers)
 
     @property
     def recovery_timeout(self) -> int:
-        """The seconds that a run waits for the recovery. A node that returns may set off another election."""
+        """Returns the seconds to wait for recovery, which allow for a second election when a node returns."""
         return max(RECOVERY, 2 * math.ceil(max(self.failover or 0, self.detection or 0)) + MARGIN)
 
     def until_writes_resume(self, kind: str, parameters: Json, *, is_silent: bool = False) -> Asking:
-        """A fault on the leader that ends soon after another node has taken over."""
+        """Plans a fault on the leader that ends soon after another node has taken over."""
         timeout = self.detection if is_silent else self.failover
         if timeout == 0 and self.has_leader:
             return Asking(kind, parameters, WITHOUT_FAILOVER, WITHOUT_FAILOVER)
@@ -101,7 +101,7 @@ class ClusterQuestion(Question):
     is_first_in_pods: ClassVar[bool] = False  # Kubernetes restarts a container at once only the first time.
 
     def faults(self, store: Store) -> Sequence[Scenario]:
-        """As `scenarios`. An empty scenario asks the question without a fault."""
+        """Returns the ways to ask this of a store, the best first. An empty scenario has no fault."""
         return []
 
     def plan_failover(self, store: Store) -> Asking:
@@ -110,11 +110,11 @@ class ClusterQuestion(Question):
         return fault
 
     def is_wanted(self, options: Options) -> bool:
-        """An optional question is not even listed unless it was chosen."""
+        """Returns whether to plan the question. An optional one is not even listed unless it was chosen."""
         return True
 
     def own_test(self, store: Store) -> Json:
-        """The keys of its experiment that differ from those of the other questions, such as `workload`."""
+        """Returns the experiment's keys that differ from those of other questions, such as `workload`."""
         return {}
 
     def title(self, nodes: int, *, has_leader: bool) -> str:
@@ -122,11 +122,11 @@ class ClusterQuestion(Question):
         return self.label.format(leader=leader, follower=follower)
 
 
-def every() -> dict[str, ClusterQuestion]:
-    named = questions.in_order().items()
+def all_cluster_questions() -> dict[str, ClusterQuestion]:
+    named = questions.questions_in_order().items()
     return {name: each for name, each in named if isinstance(each, ClusterQuestion) and each.of_cluster}
 
 
 def ways_to_kill(*nodes: str) -> list[Json]:
-    """Prefers to keep the nodes down, which not every driver can."""
+    """Returns the parameters of a kill: first with the nodes kept down, which not every driver can do."""
     return [{"nodes": list(nodes), "keep_down": True}, {"nodes": list(nodes)}]

@@ -18,14 +18,16 @@ from engine.assessment.cluster.result import (
 from engine.assessment.coverage.table import Table
 from engine.assessment.plan_parts import SAFER_CLIENT, Plan, Step, place_lost_in
 from engine.assessment.progress.course_record import Record, has_begun
-from engine.assessment.progress.question_answers import answers
+from engine.assessment.progress.question_answers import reasons_unanswered
 from engine.assessment.result import CLEAR, CoverageRow, Finding
 from engine.formats import text
 from engine.judge.clusters.analysis import summarize_healthy_shards
 from engine.judge.result import Result
 
 
-def of(plan: Plan, record: Record, coverage: Table, findings: Sequence[Finding]) -> StoreReport | None:
+def build_store_report(
+    plan: Plan, record: Record, coverage: Table, findings: Sequence[Finding]
+) -> StoreReport | None:
     if not plan.store:
         return None
     service = paths.service(plan, plan.entry)
@@ -33,7 +35,7 @@ def of(plan: Plan, record: Record, coverage: Table, findings: Sequence[Finding])
     rows: list[FailureRow] = []
     titles = {
         name: asked.title(service.nodes, has_leader=plan.store.has_leader)
-        for name, asked in question.every().items()
+        for name, asked in question.all_cluster_questions().items()
     }
     for name in (*steps, *(gap.question for gap in plan.not_tested if not plan.journeys)):
         if place := place_lost_in(name):
@@ -41,11 +43,11 @@ def of(plan: Plan, record: Record, coverage: Table, findings: Sequence[Finding])
     for name, title in titles.items():
         own = [row for row in coverage.rows if row.question == name]
         if step := steps.get(name):
-            rows += _rows(plan, record, step, FailureRow(name, title, PLANNED), own, findings)
+            rows += _build_step_rows(plan, record, step, FailureRow(name, title, PLANNED), own, findings)
         elif gap := next((row for row in own if row.listed), None):
             rows.append(FailureRow(name, title, NOT_TESTED, reason=gap.reason))
-    label = f"{kinds.of(service.kind).label or service.kind}, {text.count(service.nodes, 'node')}"
-    connected = connection.of_runs(plan.store, record.runs)
+    label = f"{kinds.facts_of(service.kind).label or service.kind}, {text.count(service.nodes, 'node')}"
+    connected = connection.describe_actual_access(plan.store, record.runs)
     return StoreReport(label, plan.store.client, tuple(rows), connection=connected)
 
 
@@ -56,10 +58,12 @@ def with_unselected(store: StoreReport, plan: Plan) -> StoreReport:
     possible = {name for step in plan.full.steps for name in step.asked}
     possible |= {gap.question for gap in plan.full.not_tested}
     missing = possible - {row.question for row in store.rows}
-    return replace(store, not_selected=tuple(name for name in question.every() if name in missing))
+    return replace(
+        store, not_selected=tuple(name for name in question.all_cluster_questions() if name in missing)
+    )
 
 
-def _rows(
+def _build_step_rows(
     plan: Plan,
     record: Record,
     step: Step,
@@ -67,11 +71,11 @@ def _rows(
     coverage: Sequence[CoverageRow],
     findings: Sequence[Finding],
 ) -> Iterator[FailureRow]:
-    """A run with a finding counts before a later one without it."""
+    """Yields a step's row, and that of its repeat. A run with a finding wins over a later one without."""
     runs = [
         one
         for one in record.tries
-        if one.step == step.key and answers(step, one.result).get(row.question) == ""
+        if one.step == step.key and reasons_unanswered(step, one.result).get(row.question) == ""
     ]
     gap = next((each for each in coverage if each.blocks_pass or each.listed), None)
     if not runs:
@@ -81,7 +85,7 @@ def _rows(
     shown = max(reversed(runs), key=lambda one: any(one.run in each.runs for each in findings))
     own = [each for each in findings if shown.run in each.runs]
     measured_row = replace(
-        _with_figures(row, shown.result), run=shown.run, findings=tuple(f.key for f in own)
+        _add_measured_figures(row, shown.result), run=shown.run, findings=tuple(f.key for f in own)
     )
     if own:
         yield replace(measured_row, state=RISK if all(each.is_risk for each in own) else FAILED)
@@ -90,17 +94,21 @@ def _rows(
     else:
         yield replace(measured_row, state=PASSED)
     if advice := safer_client.advice_for(plan, step, record.runs):
-        yield _repeat(plan, record, step, replace(row, option=safer_client.options_of(advice)))
+        yield _build_repeat_row(plan, record, step, replace(row, option=safer_client.format_options(advice)))
 
 
-def _repeat(plan: Plan, record: Record, step: Step, row: FailureRow) -> FailureRow:
-    """Its state is about the loss alone. It neither opens nor closes a finding."""
+def _build_repeat_row(plan: Plan, record: Record, step: Step, row: FailureRow) -> FailureRow:
+    """Returns the row of a repeat with safer options. Its state is about the loss alone, and it neither opens nor closes
+    a finding.
+    """
     repeat = plan.step(step.key + SAFER_CLIENT)
-    if not (result := safer_client.outcome(step, record.runs)):
+    if not (result := safer_client.repeat_result(step, record.runs)):
         return row
     tried = next(one for one in record.tries if one.result is result)
-    why = answers(repeat, tried.result).get(row.question, tried.result.ending_reason or tried.result.headline)
-    row = replace(_with_figures(row, tried.result) if has_begun(tried.result) else row, run=tried.run)
+    why = reasons_unanswered(repeat, tried.result).get(
+        row.question, tried.result.ending_reason or tried.result.headline
+    )
+    row = replace(_add_measured_figures(row, tried.result) if has_begun(tried.result) else row, run=tried.run)
     if why or row.lost is None:  # No loss proves nothing here, so only a loss is shown.
         return replace(row, state=NOT_TESTED, reason=why, lost=row.lost or None)
     if row.lost or measured.why_not_recovered(tried.result):
@@ -110,8 +118,12 @@ def _repeat(plan: Plan, record: Record, step: Step, row: FailureRow) -> FailureR
     return replace(row, state=PASSED if row.reads == measured.CORRECT else RISK)
 
 
-def _with_figures(row: FailureRow, result: Result) -> FailureRow:
-    pause, reads, operations = measured.pause(result), measured.reads(result), result.operations
+def _add_measured_figures(row: FailureRow, result: Result) -> FailureRow:
+    pause, reads, operations = (
+        measured.longest_write_pause(result),
+        measured.classify_reads(result),
+        result.operations,
+    )
     if pause:
         row = replace(
             row,
@@ -130,15 +142,15 @@ def _with_figures(row: FailureRow, result: Result) -> FailureRow:
         row,
         healthy_shards=summarize_healthy_shards(shards),
         writes_stopped=(pause.duration if pause else 0.0) if result.faults else None,
-        leaders=measured.leaders(result),
+        leaders=measured.successive_leaders(result),
         is_late_leader=any(takeover.is_late for takeover in takeovers),
         acknowledged=checked or 0,
-        lost=measured.lost(result),
+        lost=measured.count_lost_writes(result),
         reads=reads.state,
         stale_for=reads.stale_for,
         back_after=measured.nodes_back_after(result),
         write_latency=operations.write_latency if operations else None,
         two_holders=result.locks.overlap_time if result.locks else None,
-        two_leaders=measured.two_leaders(result),
+        two_leaders=measured.two_leader_seconds(result),
         elections=result.cluster.elections if result.cluster else None,
     )

@@ -29,14 +29,16 @@ class Failover(NamedTuple):
     has_manager: bool
 
 
-def plan(service: Target, way: str, command: str = "", *, live: bool) -> Failover:
-    """Without `live`, no node is asked for its timeouts. Raises Refused if no workload can run."""
+def plan_store_failover(service: Target, way: str, command: str = "", *, live: bool) -> Failover:
+    """Plans the fault and the workload of one failover. Without `live`, no node is asked for its timeouts. Raises Refused
+    if no workload can run.
+    """
     found = planning.describe_store(service, usage_of(service, live=live), live=live)
     # Something that chaosboard does not know may replace the leader, so the fault waits in any case.
     store = found._replace(failover=found.failover or None, detection=found.detection or None)
     if way == COMMAND:
         store = store._replace(failover_command=command)
-    fault = question.every()[QUESTIONS[way]].plan_failover(store)
+    fault = question.all_cluster_questions()[QUESTIONS[way]].plan_failover(store)
     until = fault.until and replace(fault.until, good_passes=GOOD_PASSES)
     fault = fault._replace(longest=fault.longest + HANGING, until=until)
     ((name, parameters),) = planning.workload_for(store, fault.longest).items()

@@ -56,8 +56,10 @@ class Cell(NamedTuple):
 NOT_RUN = Cell("Not run", tone="unknown")  # the result of a planned row once the assessment has ended
 
 
-def sentence(report: Report) -> str:
-    """`orders survives the loss of a node, but loses writes when the leader is cut off`; "" without a result."""
+def store_headline(report: Report) -> str:
+    """Returns a headline such as `orders survives the loss of a node, but loses writes when the leader is cut off`, or ""
+    without a result.
+    """
     rows = [row for row in report.store.rows if not row.option] if report.store else []
     tested = [row for row in rows if row.is_tested]
     shown = {key for row in tested for key in row.findings}
@@ -66,7 +68,7 @@ def sentence(report: Report) -> str:
     name, worst = report.entry, next(iter(report.findings), None)
     if worst and not worst.is_risk:
         start = "survives the loss of a node, but " if _survives_one_node(rows) else ""
-        return f"{name} {start}{_weakness(worst, rows)}"
+        return f"{name} {start}{_describe_weakness(worst, rows)}"
     if not worst and all(row.two_holders == 0 for row in tested):
         return f"{name} gave the lock to one client at a time when its leader was cut off"
     failures = [row for row in tested if row.writes_stopped is not None and row.two_holders is None]
@@ -75,23 +77,23 @@ def sentence(report: Report) -> str:
     outcome = (
         "stayed within its limit for lost writes" if any(row.lost for row in tested) else "lost no writes"
     )
-    risk = f", but {_weakness(worst, rows)}" if worst and not any(row.lost for row in tested) else ""
+    risk = f", but {_describe_weakness(worst, rows)}" if worst and not any(row.lost for row in tested) else ""
     scope = "" if share_tested(report.store) else f" in {text.count(len(failures), 'tested failure')}"
     return f"{name} {outcome}{scope}{risk}"
 
 
 def share_tested(store: StoreReport | None) -> str:
     """Returns `2 of 9 failures tested`, or "" if no failure was left out or only health checks ran."""
-    tested, failures = _failures(store)
+    tested, failures = _tested_and_all_failures(store)
     return f"{len(tested)} of {text.count(len(failures), 'failure')} tested" if tested < failures else ""
 
 
 def has_tested_nothing(store: StoreReport | None) -> bool:
-    tested, failures = _failures(store)
+    tested, failures = _tested_and_all_failures(store)
     return bool(failures) and not tested
 
 
-def _failures(store: StoreReport | None) -> tuple[set[str], set[str]]:
+def _tested_and_all_failures(store: StoreReport | None) -> tuple[set[str], set[str]]:
     """Returns the questions about failures that were tested, and all of them. Health checks alone have none."""
     if not (store and any(row.run or row.is_planned for row in store.rows)):
         return set(), set()
@@ -101,15 +103,17 @@ def _failures(store: StoreReport | None) -> tuple[set[str], set[str]]:
 
 
 def _survives_one_node(rows: Sequence[FailureRow]) -> bool:
-    """Whether all failures of a single node were tested, and none failed."""
+    """Returns whether all failures of a single node were tested, and none failed."""
     of_one = Trait.NEEDS_FAILOVER | Trait.HITS_LEADER
     of_more = Trait.STALLS_DISK | Trait.HITS_COORDINATOR | Trait.REPEATS_FAILOVER  # they count if they failed
-    counted = (row for row in rows if row.is_tested or not questions.named(row.question).traits & of_more)
-    own = [row for row in counted if questions.named(row.question).traits & of_one]
+    counted = (
+        row for row in rows if row.is_tested or not questions.get_question(row.question).traits & of_more
+    )
+    own = [row for row in counted if questions.get_question(row.question).traits & of_one]
     return bool(own) and all(row.state in (PASSED, RISK) for row in own)
 
 
-def _weakness(finding: Finding, rows: Sequence[FailureRow]) -> str:
+def _describe_weakness(finding: Finding, rows: Sequence[FailureRow]) -> str:
     """Names the failure that the finding quotes, and counts the others with the same kind of finding."""
     alike = [row for row in rows if any(key.partition(":")[0] == finding.kind for key in row.findings)]
     first = next((row for row in alike if row.question == finding.question), alike[0])
@@ -117,10 +121,10 @@ def _weakness(finding: Finding, rows: Sequence[FailureRow]) -> str:
         "without any failure" if first.writes_stopped is None else f"when {text.uncapitalize(first.failure)}"
     )
     others = f", and in {text.count(len(alike) - 1, 'other case')}" if len(alike) > 1 else ""
-    return f"{rules.named(finding.kind).of_store} {when}{others}"
+    return f"{rules.get_rule(finding.kind).of_store} {when}{others}"
 
 
-def cells(store: StoreReport) -> Iterator[tuple[FailureRow, list[Cell]]]:
+def rows_with_cells(store: StoreReport) -> Iterator[tuple[FailureRow, list[Cell]]]:
     """Yields each row with a cell for each of COLUMNS. A question that was repeated also shows its write latency."""
     for _, same in groupby(store.rows, lambda row: row.question):
         rows = list(same)
@@ -128,34 +132,43 @@ def cells(store: StoreReport) -> Iterator[tuple[FailureRow, list[Cell]]]:
             latency = (
                 f"writes take {text.seconds(row.write_latency)}" if row.write_latency and rows[1:] else ""
             )
-            failure = Cell(f"Again, with {row.option}" if row.option else row.failure, latency or _lock(row))
+            failure = Cell(
+                f"Again, with {row.option}" if row.option else row.failure,
+                latency or _describe_lock_holders(row),
+            )
             word, tone = STATES[row.state]
-            figures = [_writes(row), _leaders(row), _lost(row), _reads(row), _back(row)]
+            figures = [
+                _write_pause_cell(row),
+                _leader_cell(row),
+                _lost_writes_cell(row),
+                _reads_cell(row),
+                _nodes_back_cell(row),
+            ]
             yield row, [failure, *figures, Cell(word, tone=tone)]
 
 
-def grouped(store: StoreReport) -> list[tuple[str, list[tuple[FailureRow, list[Cell]]]]]:
-    """Returns `cells` under their headings, with the worst groups and rows first.
+def group_rows(store: StoreReport) -> list[tuple[str, list[tuple[FailureRow, list[Cell]]]]]:
+    """Returns the rows and their cells under their headings, with the worst groups and rows first.
 
     The row without a failure has no heading, and stays on top. A repeat stays below the row that it repeats.
     """
     ranks = {row.question: RANKS.get(row.state, len(RANKS)) for row in store.rows if not row.option}
-    asked = question.every()
+    asked = question.all_cluster_questions()
     groups: dict[str, list[tuple[FailureRow, list[Cell]]]] = {name: [] for name in ("", *question.GROUPS)}
-    for row, own in sorted(cells(store), key=lambda each: ranks[each[0].question]):
+    for row, own in sorted(rows_with_cells(store), key=lambda each: ranks[each[0].question]):
         group = asked.get(row.question, question.ClusterQuestion).group
         groups.setdefault(group, []).append((row, own))
     filled = [(name, rows) for name, rows in groups.items() if rows]
     return sorted(filled, key=lambda group: (bool(group[0]), ranks[group[1][0][0].question]))
 
 
-def _lock(row: FailureRow) -> str:
+def _describe_lock_holders(row: FailureRow) -> str:
     if row.two_holders:
         return f"two holders for {text.seconds(row.two_holders)}"
     return "one holder at a time" if row.two_holders == 0 and row.state == PASSED else ""
 
 
-def _writes(row: FailureRow) -> Cell:
+def _write_pause_cell(row: FailureRow) -> Cell:
     if row.writes_stopped is None:
         return Cell()
     if not row.resumed:
@@ -168,12 +181,13 @@ def _writes(row: FailureRow) -> Cell:
     note = ", ".join(filter(None, [note, row.healthy_shards]))
     if row.after_rollback is not None:
         return Cell(
-            f"until {at_most}{text.seconds(row.after_rollback)} after {measured.ending(row.question)}", note
+            f"until {at_most}{text.seconds(row.after_rollback)} after {measured.name_rollback(row.question)}",
+            note,
         )
     return Cell(f"{at_most}{text.seconds(row.writes_stopped)}" if row.writes_stopped else "no pause", note)
 
 
-def _leaders(row: FailureRow) -> Cell:
+def _leader_cell(row: FailureRow) -> Cell:
     names = [name for name, _ in groupby(row.leaders)]
     notes = [f"two leaders for {text.seconds(row.two_leaders)}"] if row.two_leaders else []
     notes += ["only after the failure"] if row.is_late_leader and names[1:] else []
@@ -187,11 +201,11 @@ def _leaders(row: FailureRow) -> Cell:
         return Cell(" → ".join(names), ", ".join(notes))
     if notes:
         return Cell(notes[0])
-    is_spared = row.state == PASSED and Trait.STALLS_DISK in questions.named(row.question).traits
+    is_spared = row.state == PASSED and Trait.STALLS_DISK in questions.get_question(row.question).traits
     return Cell("same leader", "writes did not need its disk" if is_spared else "") if names else Cell()
 
 
-def _lost(row: FailureRow) -> Cell:
+def _lost_writes_cell(row: FailureRow) -> Cell:
     if row.lost is None:
         return Cell("not checked" if row.run and row.two_holders is None else NOTHING)
     if not row.lost and row.acknowledged < FEW:  # its writes replaced each other
@@ -200,37 +214,37 @@ def _lost(row: FailureRow) -> Cell:
     return Cell(f"{row.lost:,} of {row.acknowledged:,}", tone=tone if row.lost else "")
 
 
-def _reads(row: FailureRow) -> Cell:
+def _reads_cell(row: FailureRow) -> Cell:
     if row.reads == measured.STALE:
         return Cell(f"up to {text.seconds(row.stale_for)} stale" if row.stale_for else "stale", tone="warn")
     tones = {measured.UNCOMMITTED: "warn", measured.WRONG: "bad"}
     return Cell(READS.get(row.reads, NOTHING), tone=tones.get(row.reads, ""))
 
 
-def _back(row: FailureRow) -> Cell:
+def _nodes_back_cell(row: FailureRow) -> Cell:
     return Cell() if row.back_after is None else Cell(text.seconds(row.back_after))
 
 
-def line(row: FailureRow, own: Sequence[Cell]) -> str:
-    """One row as a sentence, for the progress in a terminal."""
+def describe_row(row: FailureRow, own: Sequence[Cell]) -> str:
+    """Returns one row of the table as a sentence, for the progress in a terminal."""
     names = ("writes unavailable", "leader", "lost writes", "reads", "nodes back after")
     figures = [f"{name}: {cell}" for name, cell in zip(names, own[1:-1], strict=True) if not cell.is_empty]
-    figures = list(filter(None, [_lock(row), *figures]))
+    figures = list(filter(None, [_describe_lock_holders(row), *figures]))
     return f"{own[-1]}. {text.capitalize(', '.join(figures))}. {row.reason}".rstrip(". ")
 
 
-def lines(store: StoreReport | None) -> list[str]:
-    """The table for a terminal, and the client options that it holds for."""
+def format_table(store: StoreReport | None) -> list[str]:
+    """Returns the lines of the store's table for a terminal, and the client options it holds for."""
     if not (store and any(row.run for row in store.rows)):
         return []
     table = [list(COLUMNS)]
-    for heading, rows in grouped(store):
+    for heading, rows in group_rows(store):
         table += [[f"{heading}:", *[""] * (len(COLUMNS) - 1)]] if heading else []
         table += [[str(cell).replace("`", "") for cell in own] for _, own in rows]
     widths = [max(map(len, column)) for column in zip(*table, strict=True)]
     aligned = ("  ".join(map(str.ljust, row, widths)).rstrip() for row in table)
-    return [*aligned, *filter(None, [conditions(store)]), ""]
+    return [*aligned, *filter(None, [describe_conditions(store)]), ""]
 
 
-def conditions(store: StoreReport) -> str:
+def describe_conditions(store: StoreReport) -> str:
     return " ".join(filter(None, [store.connection, store.client and f"Tested with {store.client}."]))

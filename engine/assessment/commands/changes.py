@@ -17,7 +17,7 @@ from engine.assessment.plan_parts import (
     NotTested,
     Step,
 )
-from engine.assessment.questions import LIFECYCLE, Trait, named
+from engine.assessment.questions import LIFECYCLE, Trait, get_question
 from engine.assessment.result import Report
 from engine.assessment.timeouts import steps as held_calls
 from engine.errors import BadInput, Problem
@@ -31,7 +31,7 @@ MIN_TRY = 0.3  # seconds for one fault on a single call
 
 
 def known_from(baseline: Report) -> Known:
-    """Raises BadInput for a baseline that does not say what it has tested."""
+    """Returns the arrows, calls and questions that a baseline has tested. Raises BadInput if it doesn't say."""
     arrows = {(cell.service, cell.dependency) for cell in baseline.matrix if cell.answers}
     if not arrows:
         why = "The baseline has no results for single calls in `matrix`. Use the whole --json file of a full assessment."
@@ -41,20 +41,22 @@ def known_from(baseline: Report) -> Known:
     calls: dict[str, list[str]] = {}
     for row in baseline.coverage_table:
         if row.call and row.has_result and row.call.rpartition(" ")[0] not in suspects:
-            calls.setdefault(_key((row.service, row.dependency)), []).append(row.call)
+            calls.setdefault(_arrow_key((row.service, row.dependency)), []).append(row.call)
     steps = (f.step if PART in f.step else f"{f.step}{PART}{f.question}" for f in defects)
     tries = [each.ended - each.began for call in baseline.calls for each in call.results if each.ended]
     return Known(
-        tuple(sorted(map(_key, arrows))),
+        tuple(sorted(map(_arrow_key, arrows))),
         calls,
         tuple(dict.fromkeys(steps)),
-        answered=tuple(sorted(_answered(baseline))),
+        answered=tuple(sorted(_answered_question_keys(baseline))),
         try_duration=round(fmean(tries), 2) if tries else 0.0,
     )
 
 
-def _answered(baseline: Report) -> set[str]:
-    """A fault that ran and found nothing to measure has its answer too, unless that kept the baseline from passing."""
+def _answered_question_keys(baseline: Report) -> set[str]:
+    """Returns the questions that the baseline answered. A fault that ran and found nothing to measure counts, unless it
+    kept the baseline from passing.
+    """
     ran, undecided = set(), set()
     for row in baseline.coverage_table:
         question = LOST_RESPONSE if row.call.endswith(RESPONSE_LOST) else row.question
@@ -65,25 +67,27 @@ def _answered(baseline: Report) -> set[str]:
     return ran - undecided
 
 
-def _key(arrow: paths.Call) -> str:
+def _arrow_key(arrow: paths.Call) -> str:
     return " -> ".join(arrow)
 
 
 def _question_key(service: str, dependency: str, question: str) -> str:
-    return f"{_key((service, dependency))}{PART}{question}"
+    return f"{_arrow_key((service, dependency))}{PART}{question}"
 
 
-def chosen(
+def choose_changed_steps(
     steps: Sequence[Step], not_tested: Sequence[NotTested], known: Known, budget: float = 0.0
 ) -> tuple[tuple[Step, ...], tuple[NotTested, ...]]:
-    """The steps with changes come first. Every arrow keeps its test for a timeout, since removing one changes no call."""
-    extras = _within_budget(steps, known, budget)
+    """Returns the steps to run, those with changes first, and the gaps for the rest. Every arrow keeps its test for a
+    timeout, since removing one changes no call.
+    """
+    extras = _pick_within_budget(steps, known, budget)
     kept, left = list[Step](), list[NotTested]()
     for step in sorted(steps, key=lambda step: not any(_has_changed(step, q, known) for q in step.asked)):
-        if each_call.is_step(step):
+        if each_call.is_call_step(step):
             skips = {arrow: known.calls[arrow] for arrow in known.calls if (arrow, CALLS) not in extras}
-            kept.append(_skipping(step, skips))
-            left += [NotTested(*a, CALLS, LEFT_OUT, REMEDY) for a in _arrows(step) if _key(a) in skips]
+            kept.append(_skip_known_calls(step, skips))
+            left += [NotTested(*a, CALLS, LEFT_OUT, REMEDY) for a in _arrows(step) if _arrow_key(a) in skips]
             continue
         asked = [q for q in step.asked if q == HANGING or _is_wanted(step, q, known, extras)]
         kept += [step.only(asked)] if asked else []
@@ -95,9 +99,9 @@ def chosen(
     return tuple(kept), (*not_tested, *left)
 
 
-def fallbacks(steps: Sequence[Step], known: Known, budget: float = 0.0) -> tuple[str, ...]:
-    """Returns the keys of the hangs that `chosen` keeps only to test for a timeout."""
-    extras = _within_budget(steps, known, budget)
+def fallback_hang_keys(steps: Sequence[Step], known: Known, budget: float = 0.0) -> tuple[str, ...]:
+    """Returns the keys of the unchanged hanging faults, which stay only to test for a timeout."""
+    extras = _pick_within_budget(steps, known, budget)
     hangs = (step for step in steps if HANGING in step.asked)
     return tuple(step.only([HANGING]).key for step in hangs if not _is_wanted(step, HANGING, known, extras))
 
@@ -107,10 +111,10 @@ def _is_wanted(step: Step, question: str, known: Known, extras: set[tuple[str, s
 
 
 def _has_changed(step: Step, question: str, known: Known) -> bool:
-    """Whether the question is about a new arrow or an open defect, or lacks a result in the baseline."""
-    if each_call.is_step(step) or held_calls.is_step(step):  # only their runs can tell
+    """Returns whether the question is about a new arrow or an open defect, or has no baseline result."""
+    if each_call.is_call_step(step) or held_calls.is_timeouts_step(step):  # only their runs can tell
         return True
-    new = [_key((caller, step.dependency)) not in known.arrows for caller in step.callers]
+    new = [_arrow_key((caller, step.dependency)) not in known.arrows for caller in step.callers]
     # A fault on a service's nodes is new only if no known arrow leads to that service.
     is_new = bool(new) and all(new) if step.service == step.dependency else any(new)
     is_open = f"{step.whole}{PART}{question}" in known.open_steps
@@ -120,11 +124,11 @@ def _has_changed(step: Step, question: str, known: Known) -> bool:
 
 
 def _is_on_calls(name: str) -> bool:
-    question = named(name)
+    question = get_question(name)
     return not (question.of_nodes or question.traits & (LIFECYCLE | Trait.INTERRUPTS_JOBS | Trait.DEMOTES))
 
 
-def _within_budget(steps: Sequence[Step], known: Known, budget: float) -> set[tuple[str, str]]:
+def _pick_within_budget(steps: Sequence[Step], known: Known, budget: float) -> set[tuple[str, str]]:
     """Returns the unchanged questions to ask, each after the key of its step, or of its arrow for single calls.
 
     The budget counts planned seconds. If it counted real ones, a busy host would test less and pass more often.
@@ -133,19 +137,19 @@ def _within_budget(steps: Sequence[Step], known: Known, budget: float) -> set[tu
     later = (question for step in steps for question in step.asked if _is_on_calls(question))
     for question in dict.fromkeys([*FIRST_IN_BUDGET, *later]):
         for step in (step for step in steps if question in step.asked):
-            for key, seconds in _costs(step, question, known, extras):
+            for key, seconds in _added_seconds(step, question, known, extras):
                 if 0 < seconds <= budget:
                     budget -= seconds
                     extras.add((key, question))
     return extras
 
 
-def _costs(
+def _added_seconds(
     step: Step, question: str, known: Known, extras: set[tuple[str, str]]
 ) -> Iterator[tuple[str, float]]:
     """Yields each key for `extras` with the seconds that it adds to the plan."""
-    if each_call.is_step(step):
-        for arrow in map(_key, _arrows(step)):
+    if each_call.is_call_step(step):
+        for arrow in map(_arrow_key, _arrows(step)):
             yield arrow, len(known.calls.get(arrow, ())) * max(known.try_duration, MIN_TRY)
     elif not _has_changed(step, question, known):
         asked = [name for name in step.asked if _is_wanted(step, name, known, extras)]
@@ -156,9 +160,11 @@ def _arrows(step: Step) -> list[paths.Call]:
     return [each_call.arrow_of(step, fault) for fault in step.document["faults"]]
 
 
-def _skipping(step: Step, skips: dict[str, list[str]]) -> Step:
-    def skipping(fault: Json) -> Json:
-        skip = skips.get(_key(each_call.arrow_of(step, fault)), [])
+def _skip_known_calls(step: Step, skips: dict[str, list[str]]) -> Step:
+    def add_skip_list(fault: Json) -> Json:
+        skip = skips.get(_arrow_key(each_call.arrow_of(step, fault)), [])
         return {**fault, each_call.FAULT: {**fault[each_call.FAULT], "skip": skip}}
 
-    return replace(step, document={**step.document, "faults": list(map(skipping, step.document["faults"]))})
+    return replace(
+        step, document={**step.document, "faults": list(map(add_skip_list, step.document["faults"]))}
+    )

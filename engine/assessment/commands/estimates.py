@@ -17,7 +17,7 @@ SETBACK = (
 OUTAGE = 90.0  # seconds that one broken application usually costs
 
 
-def bounds(steps: Sequence[Step]) -> tuple[float, float]:
+def duration_bounds(steps: Sequence[Step]) -> tuple[float, float]:
     """Returns the shortest and the longest duration. The longest allows for one setback and one repeated step."""
     limits = [max(step.longest, step.duration) for step in steps]
     longest = sum(limits) + max(limits) + SETBACK if steps else 0.0
@@ -25,12 +25,13 @@ def bounds(steps: Sequence[Step]) -> tuple[float, float]:
 
 
 def with_steps(plan: Plan, steps: Sequence[Step]) -> Plan:
-    shortest, longest = bounds(steps)
+    """Returns the plan with these steps, and with their usual, shortest and longest duration."""
+    shortest, longest = duration_bounds(steps)
     usual = round(sum(step.duration for step in steps), 1)
     return replace(plan, steps=tuple(steps), duration=usual, shortest=shortest, longest=longest)
 
 
-class Timed(NamedTuple):
+class TimedRun(NamedTuple):
     """A run, with the seconds that it has taken."""
 
     step: Step
@@ -38,13 +39,13 @@ class Timed(NamedTuple):
     is_whole: bool  # it has ended, after all its faults
 
 
-def timed(step: Step, one: Try) -> Timed:
+def time_run(step: Step, one: Try) -> TimedRun:
     result = one.result
     is_whole = result.ending == "finished" and len(result.faults) >= len(step.questions)
-    return Timed(step, one.took or (result.duration or 0.0) + PREFLIGHT, is_whole)
+    return TimedRun(step, one.took or (result.duration or 0.0) + PREFLIGHT, is_whole)
 
 
-def pace(runs: Sequence[Timed]) -> float:
+def measured_pace(runs: Sequence[TimedRun]) -> float:
     """Returns the real seconds for each planned one, by the runs so far.
 
     A repair takes time and advances nothing, and a run that ended early has not covered its whole step.
@@ -62,26 +63,26 @@ def pace(runs: Sequence[Timed]) -> float:
     return (sum(run.took for run in runs) + TRUST) / (behind + TRUST)
 
 
-def left(ahead: float, runs: Sequence[Timed] = (), time_limit: float = 0.0) -> float:
+def seconds_left(ahead: float, runs: Sequence[TimedRun] = (), time_limit: float = 0.0) -> float:
     """Returns the expected seconds for the planned seconds `ahead`."""
-    expected = ahead * pace(runs)
+    expected = ahead * measured_pace(runs)
     return min(expected, max(0.0, time_limit - sum(run.took for run in runs))) if time_limit else expected
 
 
-def rounded(seconds: float) -> str:
-    """47 -> `50 s`, 380 -> `7 min`. Runs are late more often than early, so minutes round up."""
+def format_rounded(seconds: float) -> str:
+    """Formats 47 as `50 s` and 380 as `7 min`. Runs are more often late than early, so minutes round up."""
     return f"{math.ceil(seconds / 60)} min" if seconds >= 95 else f"{round(seconds, -1):.0f} s"
 
 
-def about(seconds: float) -> str:
-    """`about 4 min`."""
-    return f"about {rounded(max(seconds, 10.0))}" if seconds else "0 s"
+def format_estimate(seconds: float) -> str:
+    """Formats seconds as in `about 4 min`."""
+    return f"about {format_rounded(max(seconds, 10.0))}" if seconds else "0 s"
 
 
-def in_words(steps: Sequence[Step], time_limit: float = 0.0) -> str:
-    return about(left(sum(step.duration for step in steps), time_limit=time_limit))
+def describe_duration(steps: Sequence[Step], time_limit: float = 0.0) -> str:
+    return format_estimate(seconds_left(sum(step.duration for step in steps), time_limit=time_limit))
 
 
-def explanation(space: str = " ") -> str:
-    """Says what `in_words` leaves out. `space` stands before the unit."""
+def explain_extra_time(space: str = " ") -> str:
+    """Says what the estimated duration leaves out. `space` stands before the unit."""
     return f"Each fault that leaves the application broken adds about {OUTAGE:g}{space}s."

@@ -48,7 +48,7 @@ def location(service: Target) -> Json:
     return {"addresses": sorted(node.address for node in service.nodes)}
 
 
-def leave(state: Path, handover: Handover) -> None:
+def write_handover(state: Path, handover: Handover) -> None:
     (state / FOLDER).mkdir(exist_ok=True)
     files.write(state / FOLDER / f"{time.time_ns()}.json", handover.to_dict())
 

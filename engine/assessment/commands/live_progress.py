@@ -28,7 +28,7 @@ class LiveProgress:
         self._down: set[str] = set()  # the notes on nodes that don't run, since the latest run that started
 
     def before_run(self, tries: Sequence[Try], *, is_waiting: bool) -> None:
-        """While a person restarts the application, its checks are one long wait."""
+        """Updates the status line for the next run. Checks during a manual restart show as one long wait."""
         if (
             tries and not self._has_begun
         ):  # or the findings before a pause would seem to come from the next run
@@ -51,7 +51,7 @@ class LiveProgress:
         return is_known
 
     def follow(self, kind: str, data: Json) -> None:
-        """Takes an event of the run."""
+        """Updates the status line from one event of the run, and prints each new suspicion."""
         if kind == "fault":
             self._faults[data["id"]] = data
         if kind == "note" and data.get("suspicion") and data["text"] not in self._suspicions:
@@ -62,14 +62,16 @@ class LiveProgress:
             self._line.begin(wording.activity(kind, data, active))
 
     def after_run(self, tries: Sequence[Try]) -> None:
-        _print_indented([*self._rows(tries), *self._findings.after(tries)])
+        _print_indented([*self._new_store_rows(tries), *self._findings.after(tries)])
 
-    def _rows(self, tries: Sequence[Try]) -> list[str]:
+    def _new_store_rows(self, tries: Sequence[Try]) -> list[str]:
         """Returns the row that the latest run has filled in the table of a store."""
-        store = reporting.report(self._plan, tries).store if self._plan.store and tries else None
-        rows = store_words.cells(store) if store else ()
+        store = reporting.build_report(self._plan, tries).store if self._plan.store and tries else None
+        rows = store_words.rows_with_cells(store) if store else ()
         return [
-            one_line(store_words.line(row, cells)) for row, cells in rows if row.run == tries[-1].run != ""
+            one_line(store_words.describe_row(row, cells))
+            for row, cells in rows
+            if row.run == tries[-1].run != ""
         ]
 
 

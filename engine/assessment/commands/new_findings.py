@@ -8,7 +8,7 @@ from engine.assessment.diagnosis import key_suffixes, rule_checks
 from engine.assessment.reports import baseline, reporting
 from engine.assessment.result import Finding, Report
 from engine.assessment.signs import reading
-from engine.assessment.signs.observations import observations
+from engine.assessment.signs.observations import list_observations
 from engine.formats import text
 
 
@@ -22,40 +22,47 @@ class NewFindings:
         self._keys: list[set[tuple[str, bool]]] = []
 
     def after(self, tries: Sequence[Try]) -> list[str]:
-        """Returns a line for each change since the last call."""
+        """Returns a line for each defect that was found, suspected or withdrawn since the last call."""
         if not self._has_news(tries):
             return []
-        report = reporting.report(self._plan, tries)
-        report = baseline.compared(report, self._old) if self._old else report
+        report = reporting.build_report(self._plan, tries)
+        report = baseline.compare_with_baseline(report, self._old) if self._old else report
         suspected = [finding for finding in report.unconfirmed if not finding.is_risk]
         present = [*report.defects, *suspected]
         lines = [
-            *(_gone(finding, present, report.risks) for finding in _missing(self._told, present)),
-            *map(_found, wording.habits(_missing(report.defects, self._confirmed))),
-            *map(_suspected, _missing(suspected, self._told)),
+            *(
+                _describe_withdrawn(finding, present, report.risks)
+                for finding in _findings_not_among(self._told, present)
+            ),
+            *map(
+                _describe_found, wording.group_findings(_findings_not_among(report.defects, self._confirmed))
+            ),
+            *map(_describe_suspected, _findings_not_among(suspected, self._told)),
         ]
         self._told, self._confirmed = present, report.defects
         return [one_line(line) for line in lines]
 
     def _has_news(self, tries: Sequence[Try]) -> bool:
-        """The next run waits for this, and a whole report takes three times as long."""
-        found = reading.read(rule_checks.FixedHistory(observations(self._plan, tries)))
+        """Returns whether the findings' keys changed. The next run waits for this, and a whole report takes three times
+        as long.
+        """
+        found = reading.derive_findings(rule_checks.FixedHistory(list_observations(self._plan, tries)))
         before, self._keys = self._keys, [{(each.key, each.is_risk) for each in part} for part in found]
         return self._keys != before
 
 
-def _missing(findings: Sequence[Finding], among: Sequence[Finding]) -> list[Finding]:
-    """A later traceback may make the key of a crash more exact."""
+def _findings_not_among(findings: Sequence[Finding], among: Sequence[Finding]) -> list[Finding]:
+    """Compares keys loosely, since a later traceback may make the key of a crash more exact."""
     return [
         one for one in findings if not any(key_suffixes.may_be_same(one.key, other.key) for other in among)
     ]
 
 
-def _suspected(finding: Finding) -> str:
+def _describe_suspected(finding: Finding) -> str:
     return f"Suspected {finding.kind}: {finding.text} It becomes a finding once a second run confirms it."
 
 
-def _found(habit: Sequence[Finding]) -> str:
+def _describe_found(habit: Sequence[Finding]) -> str:
     finding, *others = habit
     also = f" The same applies to {text.join([other.dependency for other in others])}." if others else ""
     state = f"known, {finding.severity}" if finding.new is False else finding.severity
@@ -63,8 +70,8 @@ def _found(habit: Sequence[Finding]) -> str:
     return f"Found {finding.kind} ({state}): {finding.text}{at}{also}"
 
 
-def _gone(finding: Finding, present: Sequence[Finding], risks: Sequence[Finding]) -> str:
-    if not _missing([finding], risks):
+def _describe_withdrawn(finding: Finding, present: Sequence[Finding], risks: Sequence[Finding]) -> str:
+    if not _findings_not_among([finding], risks):
         return f"Lowered to a risk after later runs: {finding.kind} {finding.place}."
     cause = next((other for other in present if finding.key in other.covers), None)
     why = f"{cause.kind} {cause.place} explains it" if cause else "Later runs did not confirm it"

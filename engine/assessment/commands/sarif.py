@@ -40,8 +40,8 @@ class Checkout:
         """Reads the Git repository of the working directory, if there is one."""
         root, files = Path.cwd(), ""
         with suppress(OSError, subprocess.SubprocessError):
-            root = Path(_git(root, "rev-parse", "--show-toplevel").strip())
-            files = _git(root, "ls-files", "-z", "--cached", "--others", "--exclude-standard")
+            root = Path(_run_git(root, "rev-parse", "--show-toplevel").strip())
+            files = _run_git(root, "ls-files", "-z", "--cached", "--others", "--exclude-standard")
         try:
             lines, path = file.read_text("utf-8", "replace").splitlines(), file.resolve()
         except OSError:  # the name of a service on a board
@@ -50,15 +50,19 @@ class Checkout:
         return cls(tuple(files.split("\0")), name, tuple(lines), root)
 
     def place(self, finding: Finding) -> tuple[str, int]:
-        """GitHub rejects a result without a file. So a finding without a location stands at its service's definition."""
-        if finding.location and (file := self._resolved(finding.location.rpartition(":")[0], finding)):
+        """Returns the file and line of a finding. GitHub rejects a result without a file, so a finding without a location
+        stands at its service's definition.
+        """
+        if finding.location and (
+            file := self._find_in_repository(finding.location.rpartition(":")[0], finding)
+        ):
             return file, finding.line
         name = re.compile(rf"""\bname["']?:\s*["']?{re.escape(finding.service)}["']?\s*([,}}#]|$)""")
         numbers = (number for number, line in enumerate(self.lines, 1) if name.search(line))
         return self.file or finding.service, next(numbers, 1)
 
-    def _resolved(self, file: str, finding: Finding) -> str:
-        """A location is relative to the process's directory, or absolute in its container.
+    def _find_in_repository(self, file: str, finding: Finding) -> str:
+        """Returns the repository's path for a file that is relative to the process, or absolute in its container.
 
         Returns "" if the repository has files of that name, and none of them is certainly the one that ran.
         """
@@ -84,7 +88,7 @@ class Checkout:
         return "" if namesakes else file
 
     def _has_code(self, file: str, finding: Finding) -> bool:
-        """Whether the file has most of the lines that the run recorded. Others may have had a secret masked."""
+        """Returns whether the file has most of the recorded lines. Others may have had a secret masked."""
         try:
             lines = dict(enumerate((self.root / file).read_text("utf-8-sig", "replace").split("\n"), 1))
         except OSError:
@@ -97,7 +101,7 @@ class Checkout:
         return finding.line in lines and 2 * sum(same) > len(same)
 
 
-def _git(directory: Path, *arguments: str) -> str:
+def _run_git(directory: Path, *arguments: str) -> str:
     done = subprocess.run(
         ["git", *arguments], cwd=directory, capture_output=True, check=True, timeout=GIT_TIMEOUT
     )
@@ -105,7 +109,7 @@ def _git(directory: Path, *arguments: str) -> str:
 
 
 def sarif(report: Report, checkout: Checkout | None = None) -> str:
-    """Has the cause of each finding, but no excerpts.
+    """Returns the report as SARIF text, with the cause of each finding but no excerpts.
 
     GitHub closes each alert that a file lacks, and ignores the file of an unsuccessful execution. So open findings of
     the baseline are repeated, and only an incomplete assessment without findings counts as unsuccessful.
@@ -115,19 +119,19 @@ def sarif(report: Report, checkout: Checkout | None = None) -> str:
     unclosed = (finding for finding in report.findings if not finding.is_closed)
     findings = (*unclosed, *report.still_open) if is_successful else ()
     kinds = {finding.kind: finding for finding in findings}
-    driver = {"name": "chaosboard", "version": VERSION, "rules": list(map(_rule, kinds.values()))}
-    notices = [{"level": "warning", "message": _message(text)} for text in _gaps(report)]
-    notices += [{"level": "note", "message": _message(text)} for text in _closed(report)]
+    driver = {"name": "chaosboard", "version": VERSION, "rules": list(map(_build_sarif_rule, kinds.values()))}
+    notices = [{"level": "warning", "message": _message(text)} for text in _describe_gaps(report)]
+    notices += [{"level": "note", "message": _message(text)} for text in _describe_closed_findings(report)]
     run = {
         "tool": {"driver": driver},
         "automationDetails": {"id": f"chaosboard/{report.entry}/"},
         "invocations": [{"executionSuccessful": is_successful, "toolExecutionNotifications": notices}],
-        "results": [_result(finding, report, checkout or Checkout()) for finding in findings],
+        "results": [_build_sarif_result(finding, report, checkout or Checkout()) for finding in findings],
     }
     return json.dumps({"$schema": SCHEMA, "version": "2.1.0", "runs": [run]}, indent=2) + "\n"
 
 
-def _gaps(report: Report) -> Iterator[str]:
+def _describe_gaps(report: Report) -> Iterator[str]:
     if not report.complete:
         yield INCOMPLETE
     for left in report.left_behind:
@@ -137,7 +141,7 @@ def _gaps(report: Report) -> Iterator[str]:
         yield f"Not tested ({subject}): {gap.reason} {gap.remedy}".rstrip()
 
 
-def _closed(report: Report) -> Iterator[str]:
+def _describe_closed_findings(report: Report) -> Iterator[str]:
     for finding in (*report.findings, *report.fixed):
         if finding.resolution and finding.is_closed:
             yield f"{finding.resolution.text}: {finding.title} {finding.place}"
@@ -151,12 +155,12 @@ def _suppressions(finding: Finding) -> Json:
 
 
 def _text(text: str) -> Json:
-    """Single braces would make a placeholder."""
+    """Returns a SARIF text object. Braces are doubled, since single ones would make a placeholder."""
     return {"text": text.replace("{", "{{").replace("}", "}}")}
 
 
 def _message(text: str) -> Json:
-    """Brackets would make a link."""
+    """Returns a SARIF message on one line. Brackets are escaped, since they would make a link."""
     return _text(re.sub(r"[\\\[\]]", r"\\\g<0>", one_line(text)))
 
 
@@ -166,9 +170,9 @@ def _level(finding: Finding, report: Report) -> str:
     return "note" if finding.is_risk else "warning"
 
 
-def _rule(finding: Finding) -> Json:
+def _build_sarif_rule(finding: Finding) -> Json:
     is_known = finding.kind in rules.REGISTRY
-    description = (is_known and inspect.getdoc(rules.named(finding.kind))) or finding.title
+    description = (is_known and inspect.getdoc(rules.get_rule(finding.kind))) or finding.title
     return {
         "id": finding.kind,
         "shortDescription": _text(shorten(finding.title, MAX_DESCRIPTION)),
@@ -178,7 +182,7 @@ def _rule(finding: Finding) -> Json:
     }
 
 
-def _result(finding: Finding, report: Report, checkout: Checkout) -> Json:
+def _build_sarif_result(finding: Finding, report: Report, checkout: Checkout) -> Json:
     file, line = checkout.place(finding)
     sentences = [
         finding.text or f"{finding.title}.",

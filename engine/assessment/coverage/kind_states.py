@@ -7,7 +7,7 @@ from engine.assessment.call_question import outcomes
 from engine.assessment.coverage.observed import UNCONFIRMED
 from engine.assessment.coverage.table import Table
 from engine.assessment.plan_parts import CALLS, Plan
-from engine.assessment.questions import Trait, named
+from engine.assessment.questions import Trait, get_question
 from engine.assessment.result import CLEAR, FOUND, LEFT_OUT, NOT_TESTED, Cleared, CoverageRow, KindState
 from engine.assessment.rules import DATA, REGISTRY, About, Rule
 from engine.assessment.signs.observations import Observation
@@ -19,15 +19,19 @@ QUICK, SELECTED = "Not covered by this quick assessment", "Not covered by the se
 PARTLY = "Some faults that could show it have no result"
 
 
-def states(reading: Reading, coverage: Table, plan: Plan) -> tuple[KindState, ...]:
-    every = (_state(kind, reading, coverage, plan) for kind, rule in REGISTRY if _applies(rule, plan))
+def list_kind_states(reading: Reading, coverage: Table, plan: Plan) -> tuple[KindState, ...]:
+    every = (_decide_state(kind, reading, coverage, plan) for kind, rule in REGISTRY if _applies(rule, plan))
     return tuple(sorted(every, key=lambda each: (FOUND, CLEAR, NOT_TESTED).index(each.state)))
 
 
 def _applies(rule: type[Rule], plan: Plan) -> bool:
-    """Most kinds need calls or journeys, which the assessment of a store alone does not have."""
+    """Returns whether the plan can show this kind of finding. Most kinds need calls or journeys, which the assessment of
+    a store alone does not have.
+    """
     if Trait.TAKES_LOCKS in rule.provoked_by:  # optional
-        return any(Trait.TAKES_LOCKS in named(name).traits for step in plan.steps for name in step.asked)
+        return any(
+            Trait.TAKES_LOCKS in get_question(name).traits for step in plan.steps for name in step.asked
+        )
     if rule.provoked_by == Trait.LOSES_PLACE:
         return any(service.places for service in plan.services)
     if rule.of_kind and all(service.kind != rule.of_kind for service in plan.services):
@@ -37,7 +41,8 @@ def _applies(rule: type[Rule], plan: Plan) -> bool:
     return bool(plan.store) or not rule.is_only_of_store
 
 
-def _state(kind: str, reading: Reading, coverage: Table, plan: Plan) -> KindState:
+def _decide_state(kind: str, reading: Reading, coverage: Table, plan: Plan) -> KindState:
+    """Decides whether one kind of finding was found, ruled out or not tested, and says why."""
     rule, latest = REGISTRY.get(kind)(), coverage.checks
     if any(finding.kind == kind for finding in reading.findings):
         return KindState(kind, FOUND)
@@ -66,7 +71,7 @@ def _state(kind: str, reading: Reading, coverage: Table, plan: Plan) -> KindStat
         )
         if missing and (plan.budget is not None or any(row.run for row in missing)):
             return KindState(kind, NOT_TESTED, PARTLY, only_with=questions)
-        return KindState(kind, CLEAR, scope=_scope(rule, covered, coverage), only_with=questions)
+        return KindState(kind, CLEAR, scope=_describe_scope(rule, covered, coverage), only_with=questions)
     if missing and (plan.full or plan.time_limit):
         return KindState(kind, NOT_TESTED, QUICK if plan.time_limit else SELECTED)
     return KindState(kind, NOT_TESTED, f"Needs {rule.needs}")
@@ -79,7 +84,7 @@ def _is_tested_by(rule: Rule, observation: Observation, cleared: Cleared) -> boo
 
 
 def _is_missing(row: CoverageRow, plan: Plan) -> bool:
-    """Whether the fault is possible, but was skipped or has no answer. A suspected finding concerns only its kind."""
+    """Returns whether a possible fault was skipped or has no answer. A suspected finding concerns only its kind."""
     if row.state == LEFT_OUT:
         return bool(row.step) or (plan.budget is not None and row.listed and row.question == CALLS)
     return row.blocks_pass and bool(row.question) and not row.findings
@@ -87,14 +92,14 @@ def _is_missing(row: CoverageRow, plan: Plan) -> bool:
 
 def _may_show(row: CoverageRow, kind: str) -> bool:
     rule = REGISTRY.get(kind)
-    traits = named(row.question).traits
+    traits = get_question(row.question).traits
     if Trait.ONE_CALL in traits:
         return kind in (*outcomes.ALWAYS, *outcomes.OF_EFFECTS) or not rule.provoked_by
     return not rule.provoked_by or bool(traits & rule.provoked_by)
 
 
-def _scope(rule: Rule, clear: Sequence[tuple[Observation, Cleared]], coverage: Table) -> str:
-    """Data that no effect reads may have been lost all the same."""
+def _describe_scope(rule: Rule, clear: Sequence[tuple[Observation, Cleared]], coverage: Table) -> str:
+    """Names the effects or calls for which a kind is ruled out. Data that no effect reads may still be lost."""
     parts = []
     if rule.category == DATA and (
         effects := list(dict.fromkeys(name for _, each in clear for name in each.effects))

@@ -6,7 +6,7 @@ from dataclasses import replace
 from engine.assessment.coverage.table import Table, row_of
 from engine.assessment.diagnosis.rule_checks import Checked, check_all, last_runs
 from engine.assessment.plan_parts import SETTINGS, NotTested
-from engine.assessment.questions import named
+from engine.assessment.questions import get_question
 from engine.assessment.result import CLEAR, FOUND, UNKNOWN, CoverageRow, Finding
 from engine.assessment.rules import NotMeasured
 from engine.assessment.signs.observations import Observation, latest_of
@@ -14,22 +14,26 @@ from engine.assessment.signs.observations import Observation, latest_of
 UNCONFIRMED = "Seen once, not confirmed"
 
 
-def table(
+def build_observed_table(
     history: Sequence[Observation], unconfirmed: Sequence[Finding] = (), breaking: Collection[str] = ()
 ) -> Table:
-    """`breaking` are the dependencies whose faults leave the application broken, so no run can confirm more."""
+    """Builds the coverage rows of the faults that ran. `breaking` are the dependencies whose faults leave the application
+    broken, so that no run can confirm more.
+    """
     checks = last_runs(check_all(history))
     by_observation = {id(checked.observation): checked for checked in checks}
     last_pulses = [by_observation[id(observation)] for observation in latest_of(history)]
     suspected = {finding.key for finding in unconfirmed}
-    rows = [row for checked in [*last_pulses, *checks] for row in _of_journeys(checked, suspected)]
-    rows += [_of_gap(checked, gap) for checked in last_pulses for gap in checked.gaps]
-    rows += [_of_gap(checked, gap) for checked in checks for gap in checked.gaps if gap.is_inconclusive]
-    rows += [_of_suspicion(each, blocks_pass=each.dependency not in breaking) for each in unconfirmed]
+    rows = [row for checked in [*last_pulses, *checks] for row in _journey_rows(checked, suspected)]
+    rows += [_gap_row(checked, gap) for checked in last_pulses for gap in checked.gaps]
+    rows += [_gap_row(checked, gap) for checked in checks for gap in checked.gaps if gap.is_inconclusive]
+    rows += [
+        _unconfirmed_finding_row(each, blocks_pass=each.dependency not in breaking) for each in unconfirmed
+    ]
     return Table(rows, checks)
 
 
-def _of_journeys(checked: Checked, suspected: Collection[str]) -> Iterator[CoverageRow]:
+def _journey_rows(checked: Checked, suspected: Collection[str]) -> Iterator[CoverageRow]:
     observation = checked.observation
     place = observation.step.service, observation.dependency, observation.question
     row = CoverageRow(*place, CLEAR, step=observation.again, run=observation.run)
@@ -47,12 +51,12 @@ def _of_journeys(checked: Checked, suspected: Collection[str]) -> Iterator[Cover
 
 
 def _can_be_clear(observation: Observation) -> bool:
-    """Single calls have rows of their own, and so has the gap of a fault that hit too little."""
-    has_missed = observation.hit_nothing and named(observation.question).if_missed
+    """Returns whether the fault may get a clear row. Single calls, and faults that hit too little, have their own."""
+    has_missed = observation.hit_nothing and get_question(observation.question).if_missed
     return not (observation.part or observation.is_hardly_hit or has_missed)
 
 
-def _of_gap(checked: Checked, gap: NotMeasured) -> CoverageRow:
+def _gap_row(checked: Checked, gap: NotMeasured) -> CoverageRow:
     observation = checked.observation
     own_place = observation.step.service, observation.dependency, observation.question
     service, dependency, question = gap.place or own_place
@@ -62,7 +66,7 @@ def _of_gap(checked: Checked, gap: NotMeasured) -> CoverageRow:
     return row if gap.place else replace(row, step=observation.again, run=observation.run)
 
 
-def _of_suspicion(finding: Finding, *, blocks_pass: bool) -> CoverageRow:
+def _unconfirmed_finding_row(finding: Finding, *, blocks_pass: bool) -> CoverageRow:
     return CoverageRow(
         finding.service,
         finding.dependency,

@@ -17,8 +17,8 @@ UNPROVEN = (
 )
 
 
-def left_out(plan: Plan) -> Iterator[CoverageRow]:
-    """What can't be tested on this application, and what the options have excluded."""
+def left_out_rows(plan: Plan) -> Iterator[CoverageRow]:
+    """Yields a row for each fault that can't be tested here, or that the options have excluded."""
     chosen = {(step.whole, question) for step in plan.steps for question in step.asked}
     excluded = {
         (step.service, step.dependency, question): step.only([question]).key
@@ -32,13 +32,13 @@ def left_out(plan: Plan) -> Iterator[CoverageRow]:
     for place, key in excluded.items():
         yield CoverageRow(*place, LEFT_OUT, step=key, reason="Not selected.")
     if not plan.is_list and _misses_all_calls(plan):
-        yield obstacle(plan, "There are no calls to dependencies that can be tested.")
+        yield obstacle_row(plan, "There are no calls to dependencies that can be tested.")
     if plan.store and plan.steps and not (plan.full or any(step.document["faults"] for step in plan.steps)):
-        yield obstacle(plan, "No failure can be tested.")
+        yield obstacle_row(plan, "No failure can be tested.")
 
 
 def _misses_all_calls(plan: Plan) -> bool:
-    """Whether calls were to be tested, and only the nodes of the entry service can be."""
+    """Returns whether calls were to be tested, but only the nodes of the entry service can be."""
     impossible = (gap for gap in plan.not_tested if gap not in plan.unlisted and gap.action != CONTINUE)
     has_calls = any(gap.service != gap.dependency for gap in impossible)
     return has_calls and all(
@@ -46,23 +46,24 @@ def _misses_all_calls(plan: Plan) -> bool:
     )
 
 
-def obstacle(plan: Plan, reason: str) -> CoverageRow:
-    """A row about the whole assessment that keeps it from passing."""
+def obstacle_row(plan: Plan, reason: str) -> CoverageRow:
+    """Returns a row about the whole assessment that keeps it from passing."""
     return CoverageRow(plan.entry, plan.entry, "", UNKNOWN, reason=reason, blocks_pass=True)
 
 
-def unanswered(
+def unanswered_rows(
     plan: Plan, record: Record, why: tuple[str, str, str], proven: Collection[str], breaking: Collection[str]
 ) -> Iterator[CoverageRow]:
-    """`why` has the reason, remedy and action for the questions that no run has reached.
+    """Yields a row for each planned question without an answer, and for each unfinished step.
 
-    `proven` are the keys of the steps that proved something. `breaking` are the dependencies with a finding that the
-    application stays broken, which stands for their other faults.
+    `why` has the reason, remedy and action for questions that no run has reached. `proven` are the keys of the steps that
+    proved something. `breaking` are the dependencies with a finding that the application stays broken, which stands for
+    their other faults.
     """
     for step in (step for step in plan.steps if not is_search(step)):
         is_excused = step.dependency in breaking and record.breaks(step)
         rows = [
-            _of_question(record, step, question, why, is_excused=is_excused)
+            _unanswered_row(record, step, question, why, is_excused=is_excused)
             for question in step.asked
             if not record.of(step, question).is_answered
         ]
@@ -77,7 +78,7 @@ def unanswered(
             yield CoverageRow(step.service, step.dependency, "", UNKNOWN, reason=reason, blocks_pass=True)
 
 
-def _of_question(
+def _unanswered_row(
     record: Record, step: Step, question: str, why: tuple[str, str, str], *, is_excused: bool
 ) -> CoverageRow:
     gap = NotTested(step.service, step.dependency, question, *(record.why_unanswered(step, question) or why))
@@ -88,13 +89,13 @@ def _of_question(
     return replace(row, step=step.only([question]).key)
 
 
-def unproven(
+def unproven_rows(
     plan: Plan,
     history: Sequence[Observation],
     explained: Collection[tuple[str, str, str]],
     breaking: Collection[str] = (),
 ) -> Iterator[CoverageRow]:
-    """The planned questions without an observation. `explained` has the service, dependency and question of others."""
+    """Yields a row for each planned question without an observation, unless its place is in `explained`."""
     observed = {(observation.step.whole, observation.question) for observation in history}
     for step in (step for step in plan.steps if not is_search(step)):
         for question in step.asked:

@@ -29,10 +29,10 @@ def row_of(call: traced_calls.TracedCall, result: traced_calls.CallResult) -> Co
     )
 
 
-def rows(results: Sequence[Result]) -> Iterator[CoverageRow]:
-    """`results` are those of the step's runs. If a call broke the application, its finding stands for the rest."""
-    chain, calls = continuing.chain(results), continuing.table(results)
-    is_broken = any(map(continuing.breaks, chain))
+def single_call_rows(results: Sequence[Result]) -> Iterator[CoverageRow]:
+    """Yields a row for each call and fault. If a call broke the application, its finding stands for the rest."""
+    chain, calls = continuing.continued_runs(results), continuing.merged_call_table(results)
+    is_broken = any(map(continuing.breaking_calls, chain))
     was_busy = any(map(_was_busy, chain[-1:]))
     for call in calls:
         for result in call.results:
@@ -56,7 +56,7 @@ def _may_hide_defect(
     *,
     was_busy: bool,
 ) -> bool:
-    """Whether more time or a quiet host might have turned this result into a new finding."""
+    """Returns whether more time or a quiet host might have turned this result into a new finding."""
     if result.level == traced_calls.DOUBT:
         new = [problem for problem in result.problems if not _is_confirmed(problem.kind, call, calls)]
         return any(was_busy or problem.agreeing == result.tries for problem in new)
@@ -66,7 +66,7 @@ def _may_hide_defect(
 
 
 def _is_confirmed(kind: str, call: traced_calls.TracedCall, calls: Sequence[traced_calls.TracedCall]) -> bool:
-    """Whether another call between the same services has already shown this kind of finding."""
+    """Returns whether another call between the same services has already shown this kind of finding."""
     return any(
         problem.kind == kind and problem.level != traced_calls.DOUBT
         for other in calls

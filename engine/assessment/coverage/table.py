@@ -31,7 +31,7 @@ class Table:
 
     @property
     def tested(self) -> tuple[str, ...]:
-        """The keys of the steps, each with one question, whose last run left no gap."""
+        """Returns the keys of the steps, each with one question, whose last run left no gap."""
         with_gap = {(row.step, row.service, row.dependency) for row in self.rows if row.listed and row.run}
         measured = latest_of([checked.observation for checked in self.checks])
         return tuple(o.again for o in measured if (o.again, o.step.service, o.dependency) not in with_gap)
@@ -41,7 +41,7 @@ class Table:
         return tuple(dict.fromkeys(cleared for checked in self.checks for cleared in checked.cleared))
 
     def closes(self, finding: Finding) -> bool:
-        """Whether each fault that showed the finding has now ruled it out, and no row still shows it."""
+        """Returns whether each fault that showed the finding has now ruled it out, and no row still shows it."""
         is_shown = any(may_be_same(finding.key, key) for row in self.rows for key in row.findings)
         return not is_shown and finding.is_closed_by(self.cleared)
 

@@ -15,6 +15,7 @@ OF_TRACEBACK = rf"{LIBRARY}|:(?:code|event)-[0-9a-f]{{8}}"  # matches what `suff
 
 
 def suffix_for(trace: stack_traces.Trace | None) -> str:
+    """Returns the end of a crash's key: a hash of its own function or event emitter, or `:in-library`."""
     if not trace:
         return ""
     if trace.emitter:
@@ -26,15 +27,15 @@ def suffix_for(trace: stack_traces.Trace | None) -> str:
     return f":code-{zlib.crc32(place.encode(errors='replace')):08x}"
 
 
-def suffix(key: str) -> str:
-    pattern = rules.named(key.partition(":")[0]).key_suffix
+def suffix_of_key(key: str) -> str:
+    pattern = rules.get_rule(key.partition(":")[0]).key_suffix
     found = pattern and re.search(f"(?:{pattern})$", key)
     return found[0] if found else ""
 
 
 def may_be_same(one: str, other: str) -> bool:
-    """Of any two keys. Those of other kinds must be equal."""
-    ends = suffix(one), suffix(other)
+    """Returns whether two keys may name one finding. A missing or vague suffix matches an exact one."""
+    ends = suffix_of_key(one), suffix_of_key(other)
     if one.removesuffix(ends[0]) != other.removesuffix(ends[1]):
         return False
     return (

@@ -10,35 +10,39 @@ STOPPING = ("SIGTERM", "SIGKILL", "SIGINT", "SIGQUIT")
 UNHEALTHY_FOR = 1.5  # seconds before an exit; one that comes sooner is the service's own
 
 
-def probes(observation: Observation, service: str) -> list[Json]:
+def liveness_probes(observation: Observation, service: str) -> list[Json]:
     """Returns the liveness probe of each pod of the service; an empty one for a pod that has none."""
     rows = observation.result.measurements.get("events", ())
     return [row["liveness"] for row in rows if row["service"] == service and "liveness" in row]
 
 
-def patience(probes: list[Json]) -> float:
+def seconds_until_restart(probes: list[Json]) -> float:
     """Returns the seconds after which each of these probes has had its container restarted."""
     return max((float(probe.get("patience", 0)) for probe in probes), default=0.0)
 
 
-def kills(observation: Observation, service: str) -> list[Json]:
+def liveness_kill_events(observation: Observation, service: str) -> list[Json]:
     return [event for event in observation.events(service) if KILLING in event["text"]]
 
 
-def restarted(observation: Observation, service: str) -> list[str]:
+def restarted_nodes(observation: Observation, service: str) -> list[str]:
     """Returns the nodes that the kubelet has restarted for their liveness probe.
 
     The kubelet drops the events of a pod that has had many, so an exit by its signals counts too.
     """
-    exits = observation.crashes(service) if any(probes(observation, service)) else []
+    exits = observation.crashes(service) if any(liveness_probes(observation, service)) else []
     signaled = [row for row in exits if row.get("status") in SIGNALED and not row.get("out_of_memory")]
-    rows = (*kills(observation, service), *signaled, *by_supervisor(observation, service))
+    rows = (
+        *liveness_kill_events(observation, service),
+        *signaled,
+        *exits_by_supervisor(observation, service),
+    )
     return sorted({row["node"] for row in rows})
 
 
-def by_supervisor(observation: Observation, service: str) -> list[Json]:
+def exits_by_supervisor(observation: Observation, service: str) -> list[Json]:
     """Returns the exits outside Kubernetes that were asked for, after the health check had failed for a while."""
-    if probes(observation, service) or not observation.has(Trait.UNAVAILABLE):
+    if liveness_probes(observation, service) or not observation.has(Trait.UNAVAILABLE):
         return []
     began = observation.fault.injected_at
     starts = [

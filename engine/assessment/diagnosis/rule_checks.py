@@ -9,7 +9,7 @@ from engine.assessment.call_question.observed import Part
 from engine.assessment.diagnosis import key_suffixes
 from engine.assessment.kinds import severity
 from engine.assessment.progress.question_answers import JOURNEY_REMEDIES, why_leaked
-from engine.assessment.questions import LIFECYCLE, MIN_CALLS, Trait, named
+from engine.assessment.questions import LIFECYCLE, MIN_CALLS, Trait, get_question
 from engine.assessment.result import DEFECT, RISK, Cleared
 from engine.assessment.rules import RECOVERY, REGISTRY, About, Clear, Found, History, NotMeasured, Outcome
 from engine.assessment.signs import sign
@@ -59,7 +59,7 @@ def last_runs(checks: list[Checked]) -> list[Checked]:
 
 
 def check(observation: Observation, history: History, *kinds: str) -> Checked:
-    """A run in which traffic got past a fault may show a weakness, but rules none out."""
+    """Applies these rules to one fault. If traffic got past the fault, it may show a weakness but rules none out."""
     checked = _apply_rules(observation, history, *kinds)
     if why := why_leaked(observation.result):
         gap = NotMeasured(why.removesuffix("."), AFTER_LEAK, is_inconclusive=True)
@@ -77,15 +77,16 @@ def check(observation: Observation, history: History, *kinds: str) -> Checked:
 
 
 def _apply_rules(observation: Observation, history: History, *kinds: str) -> Checked:
+    """Runs each rule on one fault, and sorts the outcomes into signs, cleared kinds and gaps."""
     if observation.part:
-        return _of_table(observation, observation.part)
+        return _check_call_table(observation, observation.part)
     signs, gaps, history = [], [], [o for o in history if not (o.part or o.step.writes_data)]
     clear: dict[tuple[tuple[str, ...], tuple[str, ...], bool], list[str]] = {}  # kinds, by scope
     for kind in kinds:
         try:
-            for outcome in _outcomes(kind, observation, history):
+            for outcome in _run_rule(kind, observation, history):
                 if isinstance(outcome, Found):
-                    signs.append(_sign(kind, observation, outcome))
+                    signs.append(_build_sign(kind, observation, outcome))
                 elif isinstance(outcome, Clear):
                     journeys = observation.journeys if outcome.journeys is None else outcome.journeys
                     names = tuple(j.name for j in journeys)
@@ -110,56 +111,62 @@ def _apply_rules(observation: Observation, history: History, *kinds: str) -> Che
     for reason in observation.unknown_journeys.values():
         gaps.append(NotMeasured(reason, JOURNEY_REMEDIES[cause_of(reason)], is_inconclusive=True))
         clear = {}  # that journey might have shown any weakness
-    if observation.hit_nothing and (why := named(observation.question).if_missed):
-        gaps.append(_missed(observation, why))
+    if observation.hit_nothing and (why := get_question(observation.question).if_missed):
+        gaps.append(_gap_for_missed_calls(observation, why))
     cleared = [
         Cleared(observation.again, tuple(own), names, effects, observation.cut_after, only_effects)
         for (names, effects, only_effects), own in clear.items()
     ]
-    if crashes := _crashes(signs):
+    if crashes := _traced_crash_keys(signs):
         names = tuple(journey.name for journey in observation.journeys)
         of_exits = tuple(dict.fromkeys(each.finding.kind for each in signs if each.finding.key in crashes))
         cleared.append(
             Cleared(observation.again, of_exits, names, cut_after=observation.cut_after, other_than=crashes)
         )
-    return Checked(observation, [_with_causes(each, signs) for each in signs], cleared, gaps)
+    return Checked(observation, [_link_to_causes(each, signs) for each in signs], cleared, gaps)
 
 
-def _missed(observation: Observation, why: str) -> NotMeasured:
-    """A caller that has exited says nothing about the calls that it would have made."""
+def _gap_for_missed_calls(observation: Observation, why: str) -> NotMeasured:
+    """Says why a fault hit no call. A caller that exited says nothing about the calls it would have made."""
     caller = observation.step.service
     if any(row["at"] < observation.end for row in observation.exits(caller)):
         return NotMeasured(f"{caller} exited before the fault could hit a call", "Fix that first.")
     return NotMeasured(why.format(caller=caller, dependency=observation.dependency))
 
 
-def _of_table(observation: Observation, part: Part) -> Checked:
+def _check_call_table(observation: Observation, part: Part) -> Checked:
     if part.shown:
-        signs = [_sign(kind, observation, found) for kind, found in of_table.found(observation, part)]
-        crashes = _crashes(signs)
+        signs = [
+            _build_sign(kind, observation, found) for kind, found in of_table.build_finding(observation, part)
+        ]
+        crashes = _traced_crash_keys(signs)
         return Checked(
-            observation, signs, [of_table.but_for(observation, part, crashes)] if crashes else [], []
+            observation,
+            signs,
+            [of_table.clear_other_crashes(observation, part, crashes)] if crashes else [],
+            [],
         )
     return Checked(
-        observation, [], [*of_table.cleared(observation, part)], [*of_table.gaps(observation, part)]
+        observation, [], [*of_table.list_cleared(observation, part)], [*of_table.list_gaps(observation, part)]
     )
 
 
-def _crashes(signs: list[Sign]) -> tuple[str, ...]:
+def _traced_crash_keys(signs: list[Sign]) -> tuple[str, ...]:
     """Returns the keys of the crashes, if a traceback tells each from others."""
     keys = tuple(each.finding.key for each in signs if each.finding.is_about(About.EXIT))
-    return keys if all(map(key_suffixes.suffix, keys)) else ()
+    return keys if all(map(key_suffixes.suffix_of_key, keys)) else ()
 
 
-def _with_causes(symptom: Sign, signs: list[Sign]) -> Sign:
-    """The most specific cause wins: a process that exited has crashed, and has not merely failed to reconnect."""
+def _link_to_causes(symptom: Sign, signs: list[Sign]) -> Sign:
+    """Marks a sign as a symptom of the signs that explain it, as a crash explains a failure to reconnect."""
     kind, service = symptom.finding.kind, symptom.finding.service
     others = (each.finding for each in signs if each.finding.service == service)
     causes = (other.key for other in others if kind in REGISTRY.get(other.kind).explains)
     return symptom._replace(symptom_of=(*symptom.symptom_of, *causes))
 
 
-def _outcomes(kind: str, observation: Observation, history: History) -> list[Outcome]:
+def _run_rule(kind: str, observation: Observation, history: History) -> list[Outcome]:
+    """Runs one rule if it applies to the fault, and drops the outcomes that the run can't prove."""
     rule = REGISTRY.get(kind)()
     if observation.step.writes_data:
         if observation.has(Trait.TAKES_LOCKS) and not (
@@ -190,15 +197,15 @@ def _outcomes(kind: str, observation: Observation, history: History) -> list[Out
     return outcomes
 
 
-def _sign(kind: str, observation: Observation, found: Found) -> Sign:
+def _build_sign(kind: str, observation: Observation, found: Found) -> Sign:
     dependency = observation.dependency if found.dependency is None else found.dependency
-    finding = sign.finding(
+    finding = sign.build_finding(
         kind, observation, found.service, found.journeys, found.text, dependency=dependency, share=found.share
     )
     finding = replace(
         finding,
         dependency=dependency,
-        key=sign.key(kind, found.service, dependency, is_in_doubt=found.is_risk and bool(found.call))
+        key=sign.finding_key(kind, found.service, dependency, is_in_doubt=found.is_risk and bool(found.call))
         + found.suffix,
         call=found.call,
         shown_by=found.shown_by,
@@ -211,5 +218,5 @@ def _sign(kind: str, observation: Observation, found: Found) -> Sign:
     )
     if (harm := HARM_IN_DOUBT if found.call and found.is_risk else found.harm) is not None:
         finding = replace(finding, harm=harm, severity=severity(harm))
-    finding = replace(finding, situation=situations.behind(finding, observation))
+    finding = replace(finding, situation=situations.infer_situation(finding, observation))
     return Sign(finding, found.is_certain or found.is_risk, found.symptom_of, directness=found.directness)

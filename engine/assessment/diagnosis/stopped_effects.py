@@ -11,17 +11,18 @@ RARE = 0.01  # the probability below which these are no chance
 MARGIN = 1.0  # seconds after a rollback, and before the end of a run
 
 
-def stopped_by(effect: EffectResult, result: Result) -> Fault | None:
+def fault_that_stopped(effect: EffectResult, result: Result) -> Fault | None:
     """Returns the fault after which no pass had the effect any more.
 
     If a process exited for good under a later fault, it is that one: the jobs of the earlier one may only have waited.
     """
-    if first := first_without(effect, result):
+    if first := first_fault_without(effect, result):
         exits = [row["at"] for row in final_exits(result)]
         ending = (
-            max((f for f in result.faults if f.injected_at <= at), key=_start, default=first) for at in exits
+            max((f for f in result.faults if f.injected_at <= at), key=_injection_time, default=first)
+            for at in exits
         )
-        return max([first, *ending], key=_start)
+        return max([first, *ending], key=_injection_time)
     return None
 
 
@@ -31,11 +32,11 @@ def final_exits(result: Result) -> list[Json]:
     return [row for row in exits if row["back_at"] is None and not row.get("caused") and rows.is_crash(row)]
 
 
-def _start(fault: Fault) -> float:
+def _injection_time(fault: Fault) -> float:
     return fault.injected_at
 
 
-def first_without(effect: EffectResult, result: Result) -> Fault | None:
+def first_fault_without(effect: EffectResult, result: Result) -> Fault | None:
     """Returns the fault of the first pass from which on the effect is missing."""
     if effect.verdict is not Verdict.VIOLATED or effect.still_arriving or not result.faults:
         return None
@@ -56,7 +57,7 @@ def first_without(effect: EffectResult, result: Result) -> Fault | None:
 
 
 def _may_be_chance(effect: EffectResult) -> bool:
-    """An application that loses writes without a fault also loses the last ones of a run now and then."""
+    """Returns whether the last writes may be missing by chance, since some are lost without a fault too."""
     if all(mark.fault for mark in effect.marks if mark.kind == LOST):
         return False
     earlier = effect.acknowledged - effect.missing_since
@@ -64,13 +65,16 @@ def _may_be_chance(effect: EffectResult) -> bool:
     return share**effect.missing_since > RARE
 
 
-def first_stop(result: Result) -> Fault | None:
-    faults = (stopped_by(effect, result) for journey in result.journeys for effect in journey.effects)
-    return min(filter(None, faults), key=_start, default=None)
+def first_stopping_fault(result: Result) -> Fault | None:
+    faults = (fault_that_stopped(effect, result) for journey in result.journeys for effect in journey.effects)
+    return min(filter(None, faults), key=_injection_time, default=None)
 
 
-def left_waiting(fault: Fault, result: Result) -> bool:
-    """Whether jobs from this fault were still missing when a later one ended a process."""
+def has_left_jobs_waiting(fault: Fault, result: Result) -> bool:
+    """Returns whether jobs from this fault were still missing when a later fault ended a process."""
     effects = (effect for journey in result.journeys for effect in journey.effects)
-    spans = ((first_without(effect, result), stopped_by(effect, result)) for effect in effects)
-    return any(first and last and _start(first) <= _start(fault) < _start(last) for first, last in spans)
+    spans = ((first_fault_without(effect, result), fault_that_stopped(effect, result)) for effect in effects)
+    return any(
+        first and last and _injection_time(first) <= _injection_time(fault) < _injection_time(last)
+        for first, last in spans
+    )

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator
 
-from engine.assessment._markup import autolink, one_line, plain
+from engine.assessment._markup import autolink, escape_markdown, one_line
 from engine.assessment.result import Excerpt, Finding
 from engine.formats import stack_traces, trace_links
 from engine.formats import text as words
@@ -11,15 +11,15 @@ from engine.formats import text as words
 MAX_LINES = 10  # of an excerpt that a terminal shows whole
 
 
-def _counted(excerpt: Excerpt) -> str:
+def _count_noun(excerpt: Excerpt) -> str:
     if excerpt.is_awaited:
         return "calls"
     return "threads" if excerpt.type == "stack" else "times"
 
 
 def heading(excerpt: Excerpt) -> str:
-    """`Log of web1 at 4.20 s, 12 times`."""
-    count = f", {excerpt.count:,} {_counted(excerpt)}" if excerpt.count > 1 else ""
+    """Returns a heading such as `Log of web1 at 4.20 s, 12 times`."""
+    count = f", {excerpt.count:,} {_count_noun(excerpt)}" if excerpt.count > 1 else ""
     node = " ".join(dict.fromkeys(filter(None, [excerpt.service, excerpt.node])))
     return f"{words.capitalize(excerpt.type)} of {node} at {words.seconds(excerpt.at)}{count}"
 
@@ -28,7 +28,7 @@ def trace_link(excerpt: Excerpt) -> str:
     return trace_links.link(excerpt.trace_id) or excerpt.trace_id
 
 
-def abridged(excerpt: str, location: str | None) -> list[str]:
+def shorten_excerpt(excerpt: str, location: str | None) -> list[str]:
     """Keeps both ends of a long excerpt, its error, and the frame of the location with the line after it."""
     lines = excerpt.expandtabs(4).splitlines()
     if len(lines) <= MAX_LINES:
@@ -49,11 +49,11 @@ def code_lines(finding: Finding) -> list[str]:
     return [f"{'>' if c.line == finding.line else ' '} {c.line:>{width}} | {c.text}".rstrip() for c in shown]
 
 
-def _fence(title: str, text: str) -> list[str]:
+def _code_block(title: str, text: str) -> list[str]:
     fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", text))])
     return [
         "",
-        f"{plain(title)}:",
+        f"{escape_markdown(title)}:",
         "",
         f"{fence}text",
         *map(one_line, text.expandtabs(4).splitlines()),
@@ -61,11 +61,11 @@ def _fence(title: str, text: str) -> list[str]:
     ]
 
 
-def fenced(finding: Finding) -> Iterator[str]:
+def evidence_as_markdown(finding: Finding) -> Iterator[str]:
     if finding.code:
-        yield from _fence(f"Code at {finding.location}", "\n".join(code_lines(finding)))
+        yield from _code_block(f"Code at {finding.location}", "\n".join(code_lines(finding)))
     for excerpt in finding.evidence:
-        yield from _fence(heading(excerpt), excerpt.text)
+        yield from _code_block(heading(excerpt), excerpt.text)
         if excerpt.trace_id:
             link = trace_links.link(excerpt.trace_id)
-            yield from ("", f"Trace: {autolink(link) if link else plain(excerpt.trace_id)}")
+            yield from ("", f"Trace: {autolink(link) if link else escape_markdown(excerpt.trace_id)}")

@@ -34,48 +34,53 @@ class Source(NamedTuple):
 
     @property
     def code(self) -> tuple[CodeLine, ...]:
-        """A later version may find another location in the same text than the one whose lines were recorded."""
+        """Returns the recorded code lines if they include the location, which a later version may read differently."""
         lines = tuple(map(CodeLine.from_dict, self.row.get("code", ())))
         frame = self.trace and self.trace.frame
         return lines if frame and any(each.line == frame.line for each in lines) else ()
 
     @property
     def is_of_library(self) -> bool:
-        """Whether a library caught the error itself, as a pool does when it closes a broken connection."""
+        """Returns whether a library caught the error itself, as a pool does when it closes a broken connection."""
         return bool(self.trace and not any(frame.is_own for frame in self.trace.frames))
 
 
-def rows(observation: Observation, collector: str, service: str) -> list[Json]:
+def collected_rows(observation: Observation, collector: str, service: str) -> list[Json]:
     return [row for row in observation.result.measurements.get(collector, ()) if row["service"] == service]
 
 
-def new(observation: Observation, type: str, service: str) -> Iterator[Source]:
-    for row in rows(observation, f"{type}s", service):
+def new_sources(observation: Observation, type: str, service: str) -> Iterator[Source]:
+    """Yields the service's stacks or log patterns that first appeared under this fault."""
+    for row in collected_rows(observation, f"{type}s", service):
         if row.get("new") and row.get("fault") == observation.fault.id and row.get("text"):
-            yield source(type, row)
+            yield parse_source(type, row)
 
 
-def source(type: str, row: Json) -> Source:
+def parse_source(type: str, row: Json) -> Source:
     read = stack_traces.read_stack if type == "stack" else stack_traces.read
     return Source(type, row, read(row["text"], row.get("root") or "", row.get("own", ())))
 
 
-def in_command(log: Source) -> Source:
-    """For a crash without a frame of the application: the framework that its command starts has let the error escape."""
+def locate_in_command(log: Source) -> Source:
+    """Counts the start command's frames as own, for a crash without a frame of the application. The framework that the
+    command starts has then let the error escape.
+    """
     if log.location or not (command := log.row.get("command")):
         return log
-    return log._replace(trace=source(log.type, log.row | {"own": [command, *log.row.get("own", ())]}).trace)
+    return log._replace(
+        trace=parse_source(log.type, log.row | {"own": [command, *log.row.get("own", ())]}).trace
+    )
 
 
-def logs(observation: Observation, service: str) -> list[Source]:
-    """Tracebacks come first, then errors, and of equal ones the most frequent."""
+def new_logs(observation: Observation, service: str) -> list[Source]:
+    """Returns the service's new log patterns: tracebacks first, then errors, and the most frequent first."""
     return sorted(
-        new(observation, "log", service),
+        new_sources(observation, "log", service),
         key=lambda log: (not log.trace, LEVELS.index(log.row["level"]), -log.row["count"]),
     )
 
 
-def lasting(observation: Observation, logs: Sequence[Source]) -> list[Source]:
+def lasting_logs(observation: Observation, logs: Sequence[Source]) -> list[Source]:
     """Returns the patterns that went on after the dependency answered again.
 
     A dependency may pass its check before it serves calls, so patterns that went on for longer come first.
@@ -86,8 +91,8 @@ def lasting(observation: Observation, logs: Sequence[Source]) -> list[Source]:
     return sorted(late, key=lambda log: (log.row["level"] == "info", log.row["last_at"] < halfway))
 
 
-def last_words(logs: Sequence[Source], exit: Json) -> list[Source]:
-    """Returns at most one entry: an earlier traceback is of an error that the process survived."""
+def last_error_before(logs: Sequence[Source], exit: Json) -> list[Source]:
+    """Returns the last traceback or error near the exit, if any. The process survived the earlier ones."""
     near = [
         log
         for log in logs
@@ -107,8 +112,8 @@ def ended_threads(observation: Observation, service: str) -> list[Source]:
     may have been accepted under the fault before, so the later faults of the run count too.
     """
     reports = [
-        source("log", row)
-        for row in rows(observation, "logs", service)
+        parse_source("log", row)
+        for row in collected_rows(observation, "logs", service)
         if row.get("new") and row["at"] >= observation.fault.injected_at
         if stack_traces.ended_thread(row.get("text", ""))
     ]
@@ -119,7 +124,7 @@ def ended_threads(observation: Observation, service: str) -> list[Source]:
 
 
 def thread_name(report: Source) -> str:
-    """`thread jobs`, `task run_jobs`. A thread without a name is called by its outermost own function."""
+    """Returns `thread “jobs”` or the like. A thread without a name is called by its outermost own function."""
     noun, name = stack_traces.ended_thread(report.row["text"]) or ("thread", "")
     own = [frame.function for frame in report.trace.frames if frame.is_own] if report.trace else []
     name = name or (own[-1] if own else "")

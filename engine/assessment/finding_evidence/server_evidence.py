@@ -39,7 +39,7 @@ def _new_errors(finding: Finding, observation: Observation) -> list[Source]:
 
     The logs of a run include those of the coordinator. A lost connection may be no more than the fault itself.
     """
-    is_recovery = rules.named(finding.kind).category == rules.RECOVERY
+    is_recovery = rules.get_rule(finding.kind).category == rules.RECOVERY
     since = observation.end if is_recovery else 0.0
     rows = [
         row
@@ -58,13 +58,13 @@ def _new_errors(finding: Finding, observation: Observation) -> list[Source]:
         )
     )
     first = {row["pattern"]: row for row in reversed(rows)}
-    return [logged_errors.source("log", row) for row in rows if first[row["pattern"]] is row]
+    return [logged_errors.parse_source("log", row) for row in rows if first[row["pattern"]] is row]
 
 
 def _why_no_quote(observation: Observation) -> str:
     if "logs" not in observation.result.measurements:
         return ""
-    rows = logged_errors.rows(observation, "logs", observation.dependency)
+    rows = logged_errors.collected_rows(observation, "logs", observation.dependency)
     if missing := next((row["missing"] for row in rows if row.get("missing")), ""):
         return f"A log could not be read: {missing}"
     return "The nodes logged no new error that could explain it."

@@ -51,7 +51,7 @@ DEFAULT_ENVIRONMENT = "default"
 MAX_TESTS = 1000
 
 
-class Asked(NamedTuple):
+class QuestionTest(NamedTuple):
     """A test that asks `question` about the failure of `service`. `where` is its place in the file."""
 
     service: str
@@ -70,7 +70,7 @@ class Asked(NamedTuple):
         ]
 
 
-class Saved(NamedTuple):
+class SavedTest(NamedTuple):
     """A test that is a saved experiment. It has no `targets`, since it runs on the services of the file."""
 
     experiment: Experiment
@@ -89,21 +89,21 @@ class ApplicationFile:
     entry: str
     settings: Json  # those that it names, as fields of `Options`
     objectives: Objectives  # the strictest among its own and those of its services
-    questions: tuple[Asked, ...]
-    experiments: tuple[Saved, ...]
+    questions: tuple[QuestionTest, ...]
+    experiments: tuple[SavedTest, ...]
     schedule: Json | None
 
     @property
     def has_tests(self) -> bool:
-        """Whether it has a list of tests, which may be empty."""
+        """Returns whether the file has a list of tests, which may be empty."""
         return "tests" in self.data
 
     @property
     def as_experiment(self) -> Json:
-        """The document without the keys that this module reads, and without those that only the dashboard knows."""
+        """Returns the document without the keys of an application's file and those of the dashboard."""
         rest = _without(self.data, (*NEW_KEYS, *SETTINGS))
-        services = [_with_plain_journeys(_without(each, BOARD_KEYS)) for each in rest["targets"]]
-        return _with_plain_journeys(rest) | {"targets": services}
+        services = [_drop_monitor_keys(_without(each, BOARD_KEYS)) for each in rest["targets"]]
+        return _drop_monitor_keys(rest) | {"targets": services}
 
     def places(self, offered: Collection[Place]) -> list[Place]:
         """Returns the tests that its questions stand for, given those that a plan offers."""
@@ -194,6 +194,7 @@ class _FileReader(Reader):
             self.bad(where, f"{name!r} is not described under `targets`; {suggest(name, services)}")
 
     def settings(self, data: Json) -> Json:
+        """Returns the assessment's options that the file sets, and reports bad values."""
         given = {key: data[key] for key in SETTINGS if key in data}
         if given.get("fail_on", FAIL_ON[0]) not in FAIL_ON:
             self.bad("fail_on", f"Use {' or '.join(FAIL_ON)}.")
@@ -216,9 +217,10 @@ class _FileReader(Reader):
             self.bad("schedule.cron", "Enter when the tests run, such as “weekdays at 9:30” or 30 2 * * 1-5.")
         return data
 
-    def tests(self, raw: object, services: Sequence[str]) -> tuple[list[Asked], list[Saved]]:
-        asked: list[Asked] = []
-        saved: list[Saved] = []
+    def tests(self, raw: object, services: Sequence[str]) -> tuple[list[QuestionTest], list[SavedTest]]:
+        """Reads the list under `tests`, and returns its questions and its saved experiments."""
+        asked: list[QuestionTest] = []
+        saved: list[SavedTest] = []
         if len(items := self.items(raw, "tests")) > MAX_TESTS:
             self.bad("tests", f"The list has {len(items):,} tests. Use at most {MAX_TESTS:,}.")
         for where, item in items[:MAX_TESTS]:
@@ -232,8 +234,8 @@ class _FileReader(Reader):
                 saved.append(one)
         return asked, saved
 
-    def questions(self, raw: Json, where: str, services: Sequence[str]) -> list[Asked]:
-        """`question` may list several."""
+    def questions(self, raw: Json, where: str, services: Sequence[str]) -> list[QuestionTest]:
+        """Reads one entry of `tests`, whose `question` may list several, and returns a test for each."""
         data = self.mapping(raw, where, ("service", "caller", "question"))
         service, caller = (str(data.get(key) or "").strip() for key in ("service", "caller"))
         if service:
@@ -250,15 +252,16 @@ class _FileReader(Reader):
             self.bad(f"{where}.question", "Name a question, such as down, slow or node-killed.")
         for name in names:
             if not questions.is_known(name):
-                known = suggest(name, questions.in_order())
+                known = suggest(name, questions.questions_in_order())
                 self.bad(f"{where}.question", f"Unknown question {name!r}; {known}")
             elif caller not in ("", service) and not has_callers(name):
                 self.bad(
                     f"{where}.caller", f"The question {name} is not asked of one caller. Remove `caller`."
                 )
-        return [Asked(service, name, caller, where) for name in names]
+        return [QuestionTest(service, name, caller, where) for name in names]
 
-    def experiment(self, raw: Json, where: str, services: Sequence[str]) -> Saved | None:
+    def experiment(self, raw: Json, where: str, services: Sequence[str]) -> SavedTest | None:
+        """Reads an entry of `tests` that is an experiment. Returns None after reporting why it is unusable."""
         if "targets" in raw:
             self.bad(f"{where}.targets", "Remove this part. A test uses the services of the file.")
             return None
@@ -273,12 +276,12 @@ class _FileReader(Reader):
             return None
         for name in services_in(dict(experiment.to_document())):
             self.refuse_unknown(name, services, f"{where}.target" if name == experiment.target else where)
-        return Saved(experiment, raw, where)
+        return SavedTest(experiment, raw, where)
 
 
 def has_callers(name: str) -> bool:
     """Returns whether this question is asked about the calls of each caller."""
-    question, of_all = questions.named(name), questions.Trait.ONE_CALL | questions.Trait.HOLDS_ONE_CALL
+    question, of_all = questions.get_question(name), questions.Trait.ONE_CALL | questions.Trait.HOLDS_ONE_CALL
     is_general = not (question.of_nodes or question.of_cluster or isinstance(question, questions.Search))
     return is_general and not question.traits & of_all
 
@@ -291,7 +294,7 @@ def services_in(experiment: Json) -> list[str]:
 
 
 def _mappings(listed: object) -> list[Json]:
-    """Has an empty mapping for each entry that is something else."""
+    """Returns a list's entries, with an empty mapping in place of each that is not a mapping."""
     return [each if isinstance(each, dict) else {} for each in listed] if isinstance(listed, list) else []
 
 
@@ -299,7 +302,7 @@ def _without(mapping: Json, keys: Collection[str]) -> Json:
     return {key: value for key, value in mapping.items() if key not in keys}
 
 
-def _with_plain_journeys(holder: Json) -> Json:
+def _drop_monitor_keys(holder: Json) -> Json:
     if not isinstance(journeys := holder.get("journeys"), list):
         return holder
     return holder | {"journeys": [_without(j, [MONITOR]) if isinstance(j, dict) else j for j in journeys]}

@@ -22,14 +22,14 @@ from engine.target.disturbances import RESPONSE_LOST
 NOT_REACHED = "The assessment has not reached this test."
 
 
-def of_plan(
+def list_test_results(
     plan: Plan, report: Report, observations: Sequence[Observation], tries: Sequence[Try]
 ) -> Iterator[ResultOfTest]:
     """Yields a result for each test of the plan. A list also gets one for each of its tests that can't run."""
     for test in selection.tests_in(plan, plan.steps):
-        yield _of_question(test, report, observations)
+        yield _question_result(test, report, observations)
     for step in plan.experiments:
-        yield _of_experiment(step, [one for one in tries if one.step == step.key])
+        yield _experiment_result(step, [one for one in tries if one.step == step.key])
     for gap in plan.not_tested if plan.is_list else ():
         place = Place(gap.service, gap.dependency, gap.question)
         title = gap.experiment or selection.title_of(selection.title_pattern(place, plan), *place[:2])
@@ -45,7 +45,7 @@ def add_durations(tests: Sequence[ResultOfTest], tries: Sequence[Try]) -> tuple[
     )
 
 
-def of_run(name: str, run: str, result: Result) -> ResultOfTest:
+def result_of_run(name: str, run: str, result: Result) -> ResultOfTest:
     """Returns what one run says about its experiment, which has this name."""
     recovery, (lost, written) = result.user_recovery, writes.count(result)
     seconds, is_certain = recovery.time_to_recover_from_injected, not (recovery.in_doubt or recovery.at_least)
@@ -82,20 +82,20 @@ def with_verdict(test: ResultOfTest, report: Report) -> ResultOfTest:
     return replace(test, verdict=Verdict.HELD if test.is_answered else Verdict.UNKNOWN)
 
 
-def _of_experiment(step: Step, tries: Sequence[Try]) -> ResultOfTest:
+def _experiment_result(step: Step, tries: Sequence[Try]) -> ResultOfTest:
     place = step.service, step.dependency, EXPERIMENT
     if not tries:
         return ResultOfTest(*place, step.title, text=NOT_REACHED)
-    latest = of_run(step.title, tries[-1].run, tries[-1].result)
+    latest = result_of_run(step.title, tries[-1].run, tries[-1].result)
     return replace(latest, service=step.service, dependency=step.dependency)
 
 
-def _of_question(test: PlannedTest, report: Report, observations: Sequence[Observation]) -> ResultOfTest:
+def _question_result(test: PlannedTest, report: Report, observations: Sequence[Observation]) -> ResultOfTest:
     rows = [row for row in report.coverage_table if _is_about(test, row)]
     own = [each for each in observations if _is_about(test, _row_of(each))]
     findings = [finding for finding in report.findings if _is_shown(finding, test, rows)]
     if not own and not findings and any(_is_replaced(row) for row in rows):
-        return _from_single_calls(test, report, observations)
+        return _result_from_single_calls(test, report, observations)
     gap = next((row for row in rows if row.blocks_pass), None)
     is_answered = not gap and (bool(own) if is_search(test.step) else any(row.has_result for row in rows))
     gap = gap or next((row for row in rows if row.reason), None)
@@ -118,7 +118,7 @@ def _of_question(test: PlannedTest, report: Report, observations: Sequence[Obser
     store_rows = report.store.rows if report.store and test.step.writes_data else ()
     if store_row := next((row for row in store_rows if row.question == test.place.question), None):
         result = replace(result, run=store_row.run)
-    return _with_figures(result, [each for each in own if each.run == result.run and not each.part])
+    return _add_recovery_and_loss(result, [each for each in own if each.run == result.run and not each.part])
 
 
 def _row_of(observation: Observation) -> CoverageRow:
@@ -126,7 +126,7 @@ def _row_of(observation: Observation) -> CoverageRow:
 
 
 def _is_about(test: PlannedTest, row: CoverageRow) -> bool:
-    """A step that covers all calls has rows for each caller and dependency."""
+    """Returns whether a coverage row belongs to the test. A test of all calls has rows for every arrow."""
     is_same_place = (row.service, row.dependency) == test.place[:2] or selection.is_of_all_calls(
         test.step.asked[0]
     )
@@ -150,7 +150,7 @@ def _is_replaced(row: CoverageRow) -> bool:
     return row.state == LEFT_OUT and not (row.listed or row.step or row.call)
 
 
-def _from_single_calls(
+def _result_from_single_calls(
     test: PlannedTest, report: Report, observations: Sequence[Observation]
 ) -> ResultOfTest:
     """Reads a question about lost responses from the single calls of the same two services that got this fault."""
@@ -173,7 +173,7 @@ def _from_single_calls(
     )
 
 
-def _with_figures(result: ResultOfTest, observations: Sequence[Observation]) -> ResultOfTest:
+def _add_recovery_and_loss(result: ResultOfTest, observations: Sequence[Observation]) -> ResultOfTest:
     """Adds the longest recovery under these faults of one run and the writes that they lost, and applies the RTO."""
     if not observations:
         return result

@@ -42,18 +42,18 @@ def title_pattern(place: Place, plan: Plan | None = None) -> str:
     """Returns the title of a test, with `{caller}` and `{dependency}` in place of the names."""
     if lost := place_lost_in(place.question):
         return lost.loss.replace("{", "{{").replace("}", "}}")
-    if question := of_cluster.every().get(place.question):
+    if question := of_cluster.all_cluster_questions().get(place.question):
         has_leader = not (plan and plan.store) or plan.store.has_leader
         nodes = planned_service(plan, plan.entry).nodes if plan else 0
         return question.title(nodes, has_leader=has_leader)
-    pattern = questions.named(place.question).failure or f"{{dependency}}: {place.question}"
+    pattern = questions.get_question(place.question).failure or f"{{dependency}}: {place.question}"
     is_of_one_caller = place.service != place.dependency and "{caller}" not in pattern
     return f"{pattern} for {{caller}}" if is_of_one_caller else pattern
 
 
 def is_of_all_calls(question: str) -> bool:
     """Returns whether one test of this question covers the calls between all services."""
-    return bool(questions.named(question).traits & (Trait.ONE_CALL | Trait.HOLDS_ONE_CALL))
+    return bool(questions.get_question(question).traits & (Trait.ONE_CALL | Trait.HOLDS_ONE_CALL))
 
 
 def is_of_whole_application(question: str) -> bool:
@@ -69,7 +69,7 @@ def description_of(question: str) -> str:
     """Returns the first sentence of the question's entry in the manual, or "" if this version lacks the question."""
     if not questions.is_known(question):
         return ""
-    entry = " ".join((questions.named(question).__doc__ or "").split())
+    entry = " ".join((questions.get_question(question).__doc__ or "").split())
     sentence, period, _ = f"{entry} ".partition(". ")
     return f"{sentence}{period}".strip()
 

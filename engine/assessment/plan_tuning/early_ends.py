@@ -10,22 +10,24 @@ from engine.assessment import paths
 from engine.assessment.plan_parts import DOWN, OF_ALL_ARROWS, Plan, Step
 from engine.assessment.plans.plan_scope import BASELINE_PASSES, STABLE
 from engine.assessment.progress.course_record import Record
-from engine.assessment.questions import is_search, named
-from engine.experiment.reader import shown
+from engine.assessment.questions import get_question, is_search
+from engine.experiment.reader import format_duration
 from engine.experiment.until import Until
 from engine.formats.json_object import Json
 from engine.judge.result import Result
 from engine.target import WORKER
 
 
-def shortened(plan: Plan, step: Step, record: Record) -> Step:
-    """Returns the step unchanged if it needs its full time, as every repeat does."""
+def allow_early_end(plan: Plan, step: Step, record: Record) -> Step:
+    """Lets the step's faults end once enough passes have run, unless it needs its full time, as repeats do."""
     is_new = not any(record.of(step, question).runs for question in step.asked)
-    if not (is_new and _suits(plan, step) and record.pacing.has_room and _was_calm(record.runs[-1][1])):
+    if not (
+        is_new and _can_end_early(plan, step) and record.pacing.has_room and _was_calm(record.runs[-1][1])
+    ):
         return step
     passes_suffice = _passes_suffice(plan, step)
     faults = [
-        _in_closed_loop(fault) if passes_suffice and not named(question).needs_time else fault
+        _use_closed_loop(fault) if passes_suffice and not get_question(question).needs_time else fault
         for question, fault in zip(step.questions.values(), step.document["faults"], strict=True)
     ]
     slowest = min(journey.rate for journey in plan.journeys)
@@ -33,13 +35,13 @@ def shortened(plan: Plan, step: Step, record: Record) -> Step:
         "faults": faults,
         "pace": {**step.document["pace"], "closed_loop": True},
         # The previous run has just ended in steady state, so this one needs only its usual figures.
-        "baseline": shown(max(STABLE, math.ceil(BASELINE_PASSES / slowest))),
+        "baseline": format_duration(max(STABLE, math.ceil(BASELINE_PASSES / slowest))),
     }
     return replace(step, document=step.document | changes)
 
 
-def _suits(plan: Plan, step: Step) -> bool:
-    """Good passes don't show that a worker has recovered, or that all nodes of a cluster have."""
+def _can_end_early(plan: Plan, step: Step) -> bool:
+    """Returns whether good passes show that the step has recovered. They don't for a worker or a cluster."""
     is_special = step.writes_data or step.key in OF_ALL_ARROWS or is_search(step) or plan.verifies
     if is_special or step.lost_place or not (plan.journeys and step.questions and "pace" in step.document):
         return False
@@ -52,7 +54,7 @@ def _suits(plan: Plan, step: Step) -> bool:
 
 
 def _passes_suffice(plan: Plan, step: Step) -> bool:
-    """Whether quick passes may replace the time of a fault.
+    """Returns whether quick passes may replace the time of a fault.
 
     They may not with a data check. A request is answered at once, while its background work may retry and then give
     up. `down` is no substitute there, since applications treat each kind of failure differently.
@@ -66,6 +68,6 @@ def _was_calm(result: Result) -> bool:
     return result.ending == "finished" and not result.doubt
 
 
-def _in_closed_loop(fault: Json) -> Json:
+def _use_closed_loop(fault: Json) -> Json:
     until = Until.read(fault["until"]) if "until" in fault else Until()
     return {**fault, "until": replace(until, closed_loop=True).text()} if until.passes else fault

@@ -16,13 +16,13 @@ class Turn(NamedTuple):
     questions: Sequence[str]
 
 
-def turns(steps: Sequence[Step], known: Timeouts | None = None) -> Iterator[Turn]:
+def widest_turns_first(steps: Sequence[Step], known: Timeouts | None = None) -> Iterator[Turn]:
     """Yields the held calls, one hang for each caller, and then the steps as planned.
 
     Most applications lack a timeout. So a hang comes before the rest of its step, whose silent faults it may spare.
     """
     given_up, missing = (known.given_up, known.missing) if known else (set(), set())
-    yield from (Turn(step, step.asked) for step in steps if held_calls.is_step(step))
+    yield from (Turn(step, step.asked) for step in steps if held_calls.is_timeouts_step(step))
     hangs = [
         step
         for step in steps
@@ -35,12 +35,12 @@ def turns(steps: Sequence[Step], known: Timeouts | None = None) -> Iterator[Turn
         if not covered.issuperset(step.callers):
             covered.update(step.callers)
             yield Turn(step, [HANGING])
-    for turn in as_planned(steps):
+    for turn in turns_as_planned(steps):
         step = turn.step
         if step in hangs and not all((caller, step.dependency) in missing for caller in step.callers):
             yield Turn(step, [HANGING])
         yield turn
 
 
-def as_planned(steps: Sequence[Step]) -> Iterator[Turn]:
+def turns_as_planned(steps: Sequence[Step]) -> Iterator[Turn]:
     return (Turn(step, step.asked) for step in steps if not is_search(step))

@@ -12,14 +12,14 @@ from contextlib import suppress
 from dataclasses import replace
 from itertools import takewhile
 
-from engine.assessment.aftermath.growing_responses import slowed_request
+from engine.assessment.aftermath.growing_responses import describe_slowed_request
 from engine.assessment.call_question import steps as each_call
 from engine.assessment.plan_parts import CHECK, Plan, Step, Try
-from engine.assessment.plan_tuning.slowing import has_load, slowed
+from engine.assessment.plan_tuning.slowing import has_load, slow_down_plan
 from engine.assessment.plans.plan_scope import check_interval
-from engine.assessment.progress.question_answers import left_exited, stays_broken
+from engine.assessment.progress.question_answers import has_exited_node, stays_broken
 from engine.experiment.journey_reader import MIN_RATE
-from engine.experiment.reader import shown
+from engine.experiment.reader import format_duration
 from engine.formats import text, units
 from engine.journeys.passes import logins, rate_limits
 from engine.judge.result import Result
@@ -65,17 +65,17 @@ class Pacing:
             with suppress(KeyError):
                 said = self.sentence
                 had_begun = self._has_begun
-                self._add(plan.step(one.step), one)
+                self._add_try(plan.step(one.step), one)
                 self._note_growth(plan.step(one.step), one, has_measured=bool(self.slowed) or not had_begun)
                 self.has_changed = self.sentence != said
 
     @property
     def plan(self) -> Plan:
-        return slowed(self._plan, self.max_rate, self.check_interval)
+        return slow_down_plan(self._plan, self.max_rate, self.check_interval)
 
     @property
     def sentence(self) -> str:
-        """What was lowered and why; "" where the load is as planned."""
+        """Says how the load was lowered and why, or returns "" if it is as planned."""
         parts = [
             *([f"{units.show(self.max_rate, 'rate')} for each journey"] if self.max_rate else []),
             *([f"a health check every {text.seconds(self.check_interval)}"] if self.check_interval else []),
@@ -85,11 +85,11 @@ class Pacing:
 
     @property
     def has_room(self) -> bool:
-        """Whether the application has recovered from the latest run, and has never shown that its load is too much."""
+        """Returns whether the application has recovered from the latest run, and has never been overloaded."""
         return self._has_begun and self._is_well and not (self._causes or self.slowed or self._has_met_limit)
 
-    def paced(self, step: Step) -> Step:
-        """Returns the step as it must run now."""
+    def apply_pace(self, step: Step) -> Step:
+        """Returns the step with the rate and the check interval that the runs so far allow."""
         if not any(
             fault.get(each_call.FAULT, {}).get("continues") for fault in step.document.get("faults", ())
         ):
@@ -107,21 +107,29 @@ class Pacing:
         return replace(step, document={**step.document, "pace": given}) if given and has_load(step) else step
 
     def control(self) -> Step | None:
-        """Returns the control run, if one is due."""
+        """Returns the run without a fault that tells whether a fault caused rejections, if one is due."""
         check = next((step for step in self._plan.repairs if step.key == CHECK), None)
         if not self._doubted or check is None:
             return None
-        check, seconds = self.paced(check), math.ceil(max(map(_control_time, self._doubted.values())))
-        return replace(check, document={**check.document, "baseline": shown(seconds)}, duration=seconds)
+        check, seconds = (
+            self.apply_pace(check),
+            math.ceil(max(map(_control_run_seconds, self._doubted.values()))),
+        )
+        return replace(
+            check, document={**check.document, "baseline": format_duration(seconds)}, duration=seconds
+        )
 
     def capacity_check(self) -> Step | None:
         """Returns a check that measures the capacity, if overload may be why the latest run did not end well."""
         check = next((step for step in self._plan.repairs if step.key == CHECK), None)
         return (
-            self.paced(check) if check and self.slowed and not (self._is_well or self._has_exited) else None
+            self.apply_pace(check)
+            if check and self.slowed and not (self._is_well or self._has_exited)
+            else None
         )
 
     def _note_growth(self, step: Step, one: Try, *, has_measured: bool) -> None:
+        """Notes whether a request has become slower since the capacity was measured, and how the run ended."""
         result, load = one.result, one.result.own_load or OwnLoad()
         if result.ending not in ("finished", "failed") or "surge" in step.document or not has_load(step):
             return
@@ -132,19 +140,21 @@ class Pacing:
                 (each.result for each in reversed(self.tries) if each.result.faults and each is not one), None
             )
             after_outage = not self._is_well or bool(last and stays_broken(last))
-            self.slowed = slowed_request(self._costs, load.requests, after_outage=after_outage)
+            self.slowed = describe_slowed_request(self._costs, load.requests, after_outage=after_outage)
         self._is_well = result.started and not stays_broken(result)
-        self._has_exited = left_exited(result)
+        self._has_exited = has_exited_node(result)
 
     def _forget_overload(self) -> None:
         """Drops the latest faults if the application stayed broken after them, and the checks since: the load did that."""
         last = max((i for i, one in enumerate(self.tries) if one.result.faults), default=0)
         if any(
-            stays_broken(one.result) and not left_exited(one.result) for one in self.tries[last : last + 1]
+            stays_broken(one.result) and not has_exited_node(one.result)
+            for one in self.tries[last : last + 1]
         ):
             del self.tries[last:]
 
-    def _add(self, step: Step, one: Try) -> None:
+    def _add_try(self, step: Step, one: Try) -> None:
+        """Keeps a run unless its own load spoiled it, and lowers the load if that was too much."""
         result, load = one.result, one.result.own_load or OwnLoad()
         self._has_met_limit |= bool(load.rejections)
         if result.ending not in ("finished", "failed"):
@@ -152,36 +162,37 @@ class Pacing:
         elif load.closed_loop and load.rejections and result.faults and not stays_broken(result):
             return  # the closed loop may have exceeded a rate limit, so the step runs again without it
         elif "surge" in step.document:
-            self.tries.append(_cleared(one) if _began_in_fault(result, load) else one)
+            self.tries.append(_drop_rejections(one) if _began_in_fault(result, load) else one)
         elif result.faults:
-            self._add_faults(one, load)
-        elif not self._lower(load) or (result.ending == "finished" and not load.rejections):
+            self._add_try_with_faults(one, load)
+        elif not self._lower_load(load) or (result.ending == "finished" and not load.rejections):
             self.tries.append(one)
             if step.key == CHECK:
                 self._end_control(result, load)
             self._has_begun |= result.ending == "finished"
 
-    def _add_faults(self, one: Try, load: OwnLoad) -> None:
+    def _add_try_with_faults(self, one: Try, load: OwnLoad) -> None:
+        """Keeps a run with faults. Its rejections await a control run, unless one has explained them."""
         of_logins = tuple(rejected for rejected in load.rejections if rejected.of == LOGINS)
-        self._lower(replace(load, rejections=of_logins, refused_login=""))  # the next check will tell
+        self._lower_load(replace(load, rejections=of_logins, refused_login=""))  # the next check will tell
         self._has_begun = True
         if load.rejections and not of_logins:
-            if _control_time(load) <= self._controlled:
-                one = _cleared(one)
+            if _control_run_seconds(load) <= self._controlled:
+                one = _drop_rejections(one)
             else:
                 self._doubted[len(self.tries)] = load
         self.tries.append(one)
 
     def _end_control(self, result: Result, load: OwnLoad) -> None:
-        """The check met no limit, so faults have caused the doubted rejections at the same load."""
+        """Blames the doubted rejections on their faults, since a check at the same load met no limit."""
         for i, doubted in self._doubted.items():
             if (doubted.max_rate, doubted.check_interval) == (load.max_rate, load.check_interval):
-                self.tries[i] = _cleared(self.tries[i])
+                self.tries[i] = _drop_rejections(self.tries[i])
                 if result.ending == "finished":
-                    self._controlled = max(self._controlled, _control_time(doubted))
+                    self._controlled = max(self._controlled, _control_run_seconds(doubted))
         self._doubted = {}
 
-    def _lower(self, load: OwnLoad) -> bool:
+    def _lower_load(self, load: OwnLoad) -> bool:
         """Lowers what `load` shows to be too much without a fault. Returns whether it shows any such thing."""
         if not self._few_logins and (load.logins_waited or any(r.of == LOGINS for r in load.rejections)):
             self._few_logins = True
@@ -194,28 +205,28 @@ class Pacing:
         elif load.capacity:
             cause = f"{self._plan.entry} completes at most {load.capacity:.2g}/s"
             if self.slowed:
-                cause += (
-                    f", since {slowed_request(self._costs, load.requests, after_outage=False) or self.slowed}"
-                )
+                cause += f", since {describe_slowed_request(self._costs, load.requests, after_outage=False) or self.slowed}"
                 self._forget_overload()
-            self._set(OF_CAPACITY * load.capacity, 0.0, cause, ADD_CAPACITY)
+            self._set_lower_load(OF_CAPACITY * load.capacity, 0.0, cause, ADD_CAPACITY)
         elif limited:
-            self._stay_below([*limited, *(r for old in self._doubted.values() for r in old.rejections)], load)
+            self._stay_below_rate_limit(
+                [*limited, *(r for old in self._doubted.values() for r in old.rejections)], load
+            )
         elif not self._has_begun and load.check_duration > SLOW_CHECK * load.check_interval:
             cause = f"a health check takes {text.seconds(load.check_duration)}"
-            self._set(None, load.check_duration / CHECK_SHARE, cause, ADD_CAPACITY)
+            self._set_lower_load(None, load.check_duration / CHECK_SHARE, cause, ADD_CAPACITY)
         else:
             return False
         self._doubted, self._controlled = {}, 0.0
         return True
 
     def _may_be_stale(self, load: OwnLoad) -> bool:
-        """Whether reset connections may explain a refused login. Only the first refusal gets that benefit."""
+        """Returns whether reset connections may explain a refused login, which holds only for the first refusal."""
         before = self.tries[-1].result.own_load if self.tries else None
         return bool(load.reset) and not (before and before.refused_login)
 
     def _is_broken_by_fault(self, load: OwnLoad) -> bool:
-        """Whether endless rejections began while a fault made requests fail, as when it has leaked their permits."""
+        """Returns whether endless rejections began while a fault made requests fail, as with leaked permits."""
         last = next((one.result for one in reversed(self.tries) if one.result.faults), None)
         if last is None or last.own_load is None or load.retry_after > rate_limits.PATIENCE:
             return False
@@ -225,17 +236,17 @@ class Pacing:
             rejections[0].of != LOGINS and rejections[0].other_errors and _began_in_fault(last, last.own_load)
         )
 
-    def _stay_below(self, rejections: Sequence[Rejections], load: OwnLoad) -> None:
-        def below(of: str, rate: float) -> float | None:
+    def _stay_below_rate_limit(self, rejections: Sequence[Rejections], load: OwnLoad) -> None:
+        def lowered_rate(of: str, rate: float) -> float | None:
             admitted = [rejected.admitted for rejected in rejections if rejected.of == of]
             return max(min(OF_LIMIT * min(admitted), rate / 2), rate / MAX_DROP) if admitted else None
 
-        rate = below(PASSES, max((journey.rate for journey in self.plan.journeys), default=0.0))
-        checks = load.check_interval and below(CHECKS, 1 / load.check_interval)
+        rate = lowered_rate(PASSES, max((journey.rate for journey in self.plan.journeys), default=0.0))
+        checks = load.check_interval and lowered_rate(CHECKS, 1 / load.check_interval)
         cause = f"a rate limit rejected {rejections[0].of} ({rejections[0].error.rstrip('.')})"
-        self._set(rate, 1 / checks if checks else 0.0, cause, RAISE_LIMIT)
+        self._set_lower_load(rate, 1 / checks if checks else 0.0, cause, RAISE_LIMIT)
 
-    def _set(self, rate: float | None, interval: float, cause: str, remedy: str) -> None:
+    def _set_lower_load(self, rate: float | None, interval: float, cause: str, remedy: str) -> None:
         rate = max(MIN_RATE, float(f"{rate:.2g}")) if rate else self.max_rate
         interval = max(round(interval, 2), self.check_interval, check_interval(rate) if rate else 0.0)
         lower = rate, min(interval, MAX_CHECK_INTERVAL)
@@ -246,13 +257,12 @@ class Pacing:
             self._causes.append(cause)
 
 
-def as_run(plan: Plan, result: Result) -> Plan:
-    """Returns the plan at the load of this run."""
+def plan_at_run_load(plan: Plan, result: Result) -> Plan:
     load = result.own_load
-    return slowed(plan, load.max_rate, load.check_interval) if load else plan
+    return slow_down_plan(plan, load.max_rate, load.check_interval) if load else plan
 
 
-def _control_time(load: OwnLoad) -> float:
+def _control_run_seconds(load: OwnLoad) -> float:
     return max(CONTROL, CONTROL_MARGIN * load.rejections[0].at)
 
 
@@ -264,6 +274,6 @@ def _began_in_fault(result: Result, load: OwnLoad) -> bool:
     )
 
 
-def _cleared(one: Try) -> Try:
+def _drop_rejections(one: Try) -> Try:
     load = one.result.own_load
     return replace(one, result=replace(one.result, own_load=load and replace(load, rejections=())))

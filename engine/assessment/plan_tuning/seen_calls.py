@@ -17,24 +17,24 @@ from engine.target.capabilities import ways_of
 Sockets = dict[tuple[str, str], str]  # by caller and dependency, the path; "" where it is only likely
 
 
-def over_sockets(calls: Sequence[call_learning.Dependency]) -> Sockets:
+def unix_socket_calls(calls: Sequence[call_learning.Dependency]) -> Sockets:
     return {(call.caller, call.name): call.address for call in calls if call.over_socket}
 
 
-def has_socket(service: Target) -> bool:
+def listens_on_unix_socket(service: Target) -> bool:
     return any(
-        inode in _listening()
+        inode in _listening_inodes()
         for pid in call_map.family_of(service)[:1]
         for inode in socket_owners.sockets_of(pid)
     )
 
 
 @host_snapshot.once
-def _listening() -> set[int]:
+def _listening_inodes() -> set[int]:
     return {each.inode for each in unix_sockets.here() if each.listens}
 
 
-def unlisted(calls: Sequence[call_learning.Dependency], scope: Scope) -> Iterator[NotTested]:
+def unlisted_call_gaps(calls: Sequence[call_learning.Dependency], scope: Scope) -> Iterator[NotTested]:
     """Yields each call that no step tests, because its caller or its dependency is not on the map."""
     mapped = {service.name: service for service in scope.services}
     for call in calls:

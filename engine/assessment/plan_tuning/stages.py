@@ -30,7 +30,7 @@ class Stage(IntEnum):
 
 
 def stage_of(step: Step, scope: Scope) -> Stage:
-    dependency, question = scope.known[step.dependency], questions.named(step.asked[0])
+    dependency, question = scope.known[step.dependency], questions.get_question(step.asked[0])
     is_application = dependency.kind in (*SPEAKS_HTTP, WORKER)
     if step.writes_data:
         return Stage.DATA_OF_ENTRY
@@ -43,7 +43,7 @@ def stage_of(step: Step, scope: Scope) -> Stage:
     if question.of_nodes:
         if question.own_step:
             return Stage.NODES_ASKED_ALONE
-        if any(Trait.DEPLOYS in questions.named(name).traits for name in step.asked):
+        if any(Trait.DEPLOYS in questions.get_question(name).traits for name in step.asked):
             return Stage.RESTARTS_OF_APPLICATION
         if is_application:
             return Stage.NODES_OF_APPLICATION
@@ -60,4 +60,4 @@ def stage_of(step: Step, scope: Scope) -> Stage:
 
 
 def loses_responses(question: str) -> bool:
-    return Trait.LOSES_RESPONSES in questions.named(question).traits
+    return Trait.LOSES_RESPONSES in questions.get_question(question).traits

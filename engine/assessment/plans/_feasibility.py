@@ -20,7 +20,7 @@ from engine.experiment import Step as ExperimentStep
 from engine.experiment.from_document import ExperimentReader
 from engine.experiment.plan import problems_of
 from engine.faults import FaultTrait
-from engine.faults import named as named_fault
+from engine.faults import find_fault_class as named_fault
 from engine.formats.json_object import Json
 from engine.host.process_tracking import host_snapshot
 from engine.target import Target
@@ -96,7 +96,7 @@ class Feasibility:
                 "If you manage this service, choose a driver for its nodes, such as SSH for other hosts.",
                 fix=Fix("driver"),
             )
-        experiment = destinations.bound(
+        experiment = destinations.bind_services(
             replace(without_faults, faults=read_faults(document["faults"])), self._scope.known.values()
         )
         if problems := problems_of(experiment, target):

@@ -48,7 +48,7 @@ class LossPlanner:
                 yield gap_from_error(entry, entry, question, error)
 
     def _plan_step(self, place: Place, question: str) -> Step:
-        """Raises an EngineError unless each service can lose its nodes there, and is allowed to."""
+        """Plans the loss of one place. Raises an EngineError unless each service can and may lose its nodes there."""
         if len(place.name) > MAX_PLACE_NAME:
             raise Refused(
                 f"The name of this {place.kind} is too long.", f"Use at most {MAX_PLACE_NAME} characters."
@@ -72,7 +72,7 @@ class LossPlanner:
             document,
             round(duration, 1),
             title,
-            journeys={} if self.store else self.scope.renamed(document | {"faults": []}),
+            journeys={} if self.store else self.scope.map_journey_names(document | {"faults": []}),
             longest=round(duration + active_limit(document["faults"][0]), 1),
             max_duration=None if limit == math.inf else limit,
             writes_data=self.store is not None,
@@ -81,12 +81,12 @@ class LossPlanner:
         return step.with_warning()
 
     def _plan_kill(self, place: Place, hit: list[Target]) -> Asking:
-        """The fault lasts until users have recovered, or until each failover and the RTO must be over."""
+        """Plans a kill that lasts until users have recovered, or until each failover and the RTO must be over."""
         waits = [self.failovers[service.name].seconds for service in self.scope.services]
         if self.store:
             waits.append(self.store.detection or 0.0)
         if any(service.kind == WORKER for service in hit):  # a broker waits for a dead consumer
-            waits += [kinds.of(service.kind).redelivery for service in self.scope.services]
+            waits += [kinds.facts_of(service.kind).redelivery for service in self.scope.services]
         longest = max(FAILOVER, math.ceil(max(waits) + RECONNECT))
         until = Until(LEAST, recovered=True)
         kill = Asking("kill", {"nodes": [place.word], "keep_down": True}, 2 * LEAST, longest, until)

@@ -36,7 +36,7 @@ from engine.assessment.questions import (
     Scenario,
     Subject,
     Trait,
-    restart_of,
+    plan_repair_restart,
 )
 from engine.assessment.timeouts import steps as held_calls
 from engine.drivers import control
@@ -67,7 +67,9 @@ class StepPlanner:
         )
         self.failovers = _read_failovers(scope.services, live=rehearse)
         general = {
-            name: question for name, question in questions.in_order().items() if not question.of_cluster
+            name: question
+            for name, question in questions.questions_in_order().items()
+            if not question.of_cluster
         }
         self._call_questions = [name for name, question in general.items() if not question.of_nodes]
         self._node_questions = [name for name, question in general.items() if question.of_nodes]
@@ -79,7 +81,7 @@ class StepPlanner:
         """Adds the steps that test the data of the assessed service, if that is a data store such as a database or a queue."""
         entry = self._scope.entry
         others = list(self._scope.known.values())
-        if store := of_store.plan(
+        if store := of_store.plan_store(
             entry, self._options, self._possible_on_store, live=self._rehearse, others=others
         ):
             self.steps += map(self._with_plan_notes, store.steps)
@@ -123,9 +125,9 @@ class StepPlanner:
             self.add_calls_to(service)
             if has_entry_nodes or service is not self._scope.entry:
                 self.add_nodes_of(service)
-        for name in filter(_fails_single_calls, questions.in_order()):
+        for name in filter(_fails_single_calls, questions.questions_in_order()):
             self.add_each_call(name)
-        for name in filter(_holds_one_call, questions.in_order()):
+        for name in filter(_holds_one_call, questions.questions_in_order()):
             self.add_held_calls(name)
 
     def add_calls_to(self, dependency: Target) -> None:
@@ -142,7 +144,7 @@ class StepPlanner:
                 try:
                     scenarios[question] = self._possible_scenario(question, dependency, caller)
                 except EngineError as error:
-                    if questions.named(question).own_step:
+                    if questions.get_question(question).own_step:
                         self.not_tested.append(gap_from_error(caller.name, dependency.name, question, error))
                     else:
                         refused.setdefault(question, {})[caller.name] = error
@@ -184,7 +186,7 @@ class StepPlanner:
             is_live=self._rehearse,
             is_leaderless=service.name in self._leaderless,
         )
-        asked = questions.named(question)
+        asked = questions.get_question(question)
         scenarios = asked.keep_for_rto(asked.scenarios(subject), self._options)
         if not scenarios:
             return ()
@@ -201,7 +203,7 @@ class StepPlanner:
         """
         key, callers = f"{caller.name} -> {dependency.name}", [caller.name]
         for name in list(scenarios):
-            separate_step_title = questions.named(name).own_step  # "" for a test that shares a step
+            separate_step_title = questions.get_question(name).own_step  # "" for a test that shares a step
             if title := separate_step_title.format(caller=caller.name, dependency=dependency.name):
                 alone = {name: scenarios.pop(name)}
                 self._add_step(f"{key} ({name})", title, caller, dependency, alone, callers)
@@ -235,7 +237,7 @@ class StepPlanner:
         callers = list(dict.fromkeys(fault.service for fault in faults))
         self._add_step(EACH_CALL, "Each call of a request", entry, entry, {question: faults}, callers)
         draft = self.steps.pop()  # the step just added, which returns only if the guard rails allow it
-        step = each_call.overlapping(draft, scope.recovery)
+        step = each_call.share_time_limits(draft, scope.recovery)
         try:
             self._allow(step.document)
             self.steps.append(step)
@@ -263,7 +265,7 @@ class StepPlanner:
         callers = list(dict.fromkeys(fault.service for fault in faults))
         self._add_step(HELD_CALLS, "Timeouts of all calls", entry, entry, {question: faults}, callers)
         draft = self.steps.pop()  # the step just added, which returns only if the guard rails allow it
-        step = held_calls.staggered(draft, scope.rate, START_AND_END + scope.baseline)
+        step = held_calls.stagger_faults(draft, scope.rate, START_AND_END + scope.baseline)
         with suppress(EngineError):
             self._allow(step.document)
             self.steps.append(step)
@@ -277,7 +279,7 @@ class StepPlanner:
             except EngineError as error:
                 self.not_tested.append(gap_from_error(service.name, service.name, question, error))
         for name in list(scenarios):
-            separate_step_title = questions.named(name).own_step  # "" for a test that shares a step
+            separate_step_title = questions.get_question(name).own_step  # "" for a test that shares a step
             if title := separate_step_title.format(dependency=service.name):
                 alone = {name: scenarios.pop(name)}
                 self._add_step(f"{service.name} ({name})", title, service, service, alone, callers)
@@ -314,7 +316,7 @@ class StepPlanner:
                 round(duration, 1),
                 title,
                 tuple(callers),
-                journeys=scope.renamed(_without_faults(document)),
+                journeys=scope.map_journey_names(_without_faults(document)),
                 max_duration=min(limits, default=None),
                 longest=round(duration + sum(map(active_limit, entries)), 1),
                 deletes_pods_of=tuple(
@@ -332,7 +334,7 @@ class StepPlanner:
         check = {**scope.document(f"Check {name}", scope.entry, [], callers), "baseline": "1s"}
         repairs = [Step(CHECK, name, name, {}, check, _REPAIR_DURATION, check["name"])]
         caller_starts = [
-            step for step in steps if Trait.STARTS_CALLER in questions.named(step.asked[0]).traits
+            step for step in steps if Trait.STARTS_CALLER in questions.get_question(step.asked[0]).traits
         ]
         for caller in callers:
             # A step that starts a caller while its dependency is down may be followed by a normal restart.
@@ -352,7 +354,7 @@ class StepPlanner:
 
     def _restart_step(self, caller: Target) -> Step | NotTested:
         """Returns the step that restarts the caller, or the reason why chaosboard can't do that."""
-        name, fault = caller.name, restart_of(caller)
+        name, fault = caller.name, plan_repair_restart(caller)
         if name not in self._restarts:
             document = self._scope.repair(caller, self._feasibility.fault_entry(fault, caller))
             try:
@@ -361,7 +363,7 @@ class StepPlanner:
                 )
                 duration = _REPAIR_DURATION + fault.usual
                 step = Step(f"(restart {name})", name, name, {}, document, duration, document["name"])
-                kept, gaps = self.guard.applied([step.with_warning()])
+                kept, gaps = self.guard.mark_or_drop([step.with_warning()])
                 self._restarts[name] = kept[0] if kept else gaps[0]
             except EngineError as error:
                 self._restarts[name] = gap_from_error(name, name, question="", error=error)
@@ -370,12 +372,12 @@ class StepPlanner:
 
 def _fails_single_calls(question: str) -> bool:
     """Returns whether this question is tested by failing the calls of a request one at a time."""
-    return Trait.ONE_CALL in questions.named(question).traits
+    return Trait.ONE_CALL in questions.get_question(question).traits
 
 
 def _holds_one_call(question: str) -> bool:
     """Returns whether this question is tested by letting a single call to each dependency hang."""
-    return Trait.HOLDS_ONE_CALL in questions.named(question).traits
+    return Trait.HOLDS_ONE_CALL in questions.get_question(question).traits
 
 
 def _read_failovers(services: Sequence[Target], *, live: bool) -> dict[str, failover.Failover]:

@@ -5,13 +5,13 @@ from dataclasses import replace
 
 from engine.assessment.commands import estimates
 from engine.assessment.plan_parts import FullPlan, NotTested, Plan, Step
-from engine.assessment.plan_tuning.slowing import slowed
+from engine.assessment.plan_tuning.slowing import slow_down_plan
 from engine.assessment.progress.course import OPEN
 from engine.assessment.questions import is_search
 from engine.assessment.result import Report
 
 
-def extended(plan: Plan) -> Plan:
+def extend_to_full_plan(plan: Plan) -> Plan:
     """Returns the full plan, without a time limit. A plan of release 0.2.0 only loses its limit."""
     full = plan.full or FullPlan(plan.steps, plan.not_tested, plan.repairs)
     planned = {(step.service, step.dependency, name) for step in full.steps for name in step.asked}
@@ -28,9 +28,9 @@ def extended(plan: Plan) -> Plan:
     )
 
 
-def paced(plan: Plan, report: Report) -> Plan:
+def plan_at_reported_load(plan: Plan, report: Report) -> Plan:
     """Returns the plan at the load that its runs have come to. The report tells which, so no run is read."""
-    return slowed(plan, report.max_rate, report.check_interval) if report.pace else plan
+    return slow_down_plan(plan, report.max_rate, report.check_interval) if report.pace else plan
 
 
 def open_parts(plan: Plan, states: Sequence[str], not_tested: Sequence[NotTested]) -> list[Step]:
@@ -46,7 +46,7 @@ def open_parts(plan: Plan, states: Sequence[str], not_tested: Sequence[NotTested
     return [part for part in parts if part.questions]
 
 
-def remaining(plan: Plan, unfinished: Sequence[Step]) -> list[Step]:
+def remaining_steps(plan: Plan, unfinished: Sequence[Step]) -> list[Step]:
     """Returns what the extended plan would still run. `unfinished` are the open parts of this one."""
     finished = {(step.whole, name) for step in plan.steps for name in step.asked}
     finished -= {(step.whole, name) for step in unfinished for name in step.asked}

@@ -15,14 +15,14 @@ from engine.assessment.plan_parts import (
     registered_name,
     store_key,
 )
-from engine.assessment.questions import REGISTRY, Trait, is_known, named
+from engine.assessment.questions import REGISTRY, Trait, get_question, is_known
 from engine.assessment.signs.proof import roles, situations
 from engine.assessment.timeouts import steps as held_calls
 from engine.errors import BadInput, Problem, suggest
 from engine.formats.json_object import Json
 
 
-def chosen(
+def choose_steps(
     steps: Sequence[Step], not_tested: Sequence[NotTested], only: Sequence[str], entries: Sequence[str] = ()
 ) -> tuple[tuple[Step, ...], tuple[NotTested, ...]]:
     """Returns the steps and the untested entries that a person has selected with `only`, or all if it is empty.
@@ -33,8 +33,10 @@ def chosen(
     if not only:
         return tuple(steps), tuple(not_tested)
     if entries:
-        narrowed = (each_call.narrowed(step, only, entries) for step in steps if each_call.is_step(step))
-        gaps = (gap for gap in not_tested if Trait.ONE_CALL in named(gap.question).traits)
+        narrowed = (
+            each_call.narrow_step(step, only, entries) for step in steps if each_call.is_call_step(step)
+        )
+        gaps = (gap for gap in not_tested if Trait.ONE_CALL in get_question(gap.question).traits)
         return tuple(filter(None, narrowed)), tuple(
             gap for gap in gaps if {gap.service, gap.dependency} & {*only}
         )
@@ -46,13 +48,13 @@ def chosen(
     refused = {
         store_key(gap.service, gap.question): gap
         for gap in not_tested
-        if named(gap.question).of_cluster or place_lost_in(gap.question)
+        if get_question(gap.question).of_cluster or place_lost_in(gap.question)
     }
     left_out = [refused[word.removesuffix(PART)] for word in only if word.removesuffix(PART) in refused]
     keys = (
         word for word in only if word not in questions | services and word.removesuffix(PART) not in refused
     )
-    parts = [_part(steps, word, list(names)) for word in keys]
+    parts = [_find_step(steps, word, list(names)) for word in keys]
 
     def is_named(one: Step | NotTested) -> bool:
         selects_all_services = not (services or parts or left_out)
@@ -61,18 +63,20 @@ def chosen(
     def is_asked(question: str) -> bool:
         return not questions.isdisjoint((question, registered_name(question))) if questions else True
 
-    def asked(step: Step) -> set[str]:
+    def selected_questions(step: Step) -> set[str]:
         wholes = [part for part in parts if part.whole == step.key]
         if is_named(step):
             wholes.append(step)
         return {q for whole in wholes for q in whole.questions.values() if is_asked(q)}
 
     def part_of(step: Step) -> Step | None:
-        if held_calls.is_step(step) and services and step not in parts:  # it would hit other services too
+        if (
+            held_calls.is_timeouts_step(step) and services and step not in parts
+        ):  # it would hit other services too
             return None
-        if each_call.is_step(step) and services and step not in parts and is_asked(step.asked[0]):
-            return each_call.narrowed(step, services)
-        return step.only(kept) if (kept := asked(step)) else None
+        if each_call.is_call_step(step) and services and step not in parts and is_asked(step.asked[0]):
+            return each_call.narrow_step(step, services)
+        return step.only(kept) if (kept := selected_questions(step)) else None
 
     return (
         tuple(filter(None, map(part_of, steps))),
@@ -84,7 +88,7 @@ def chosen(
     )
 
 
-def for_verification(
+def choose_for_verification(
     steps: Sequence[Step], not_tested: Sequence[NotTested], only: Sequence[str], verified: Verified
 ) -> tuple[tuple[Step, ...], tuple[NotTested, ...]]:
     """Returns the steps that repeat the faults of a finding, and the reasons for those that can't be repeated.
@@ -94,38 +98,38 @@ def for_verification(
     keys = []
     for key in only:
         with suppress(BadInput):
-            _part(steps, key, [])
+            _find_step(steps, key, [])
             keys.append(key)
     missing = {(case.dependency, case.question) for case in verified.cases if case.step + PART not in keys}
     gaps = tuple(gap for gap in not_tested if (gap.dependency, gap.question) in missing)
-    parts, _ = chosen(steps, not_tested, keys or only) if keys or not gaps else ((), ())
-    return tuple(step if step.writes_data else _recreating(step, verified) for step in parts), gaps
+    parts, _ = choose_steps(steps, not_tested, keys or only) if keys or not gaps else ((), ())
+    return tuple(step if step.writes_data else _recreate_situation(step, verified) for step in parts), gaps
 
 
-def _recreating(step: Step, verified: Verified) -> Step:
+def _recreate_situation(step: Step, verified: Verified) -> Step:
     """Returns the step that hits the same role as before, and brings the finding's situation about."""
     if step.lost_place:
         return step
     own = (case for case in verified.cases if case.dependency == step.dependency == step.service)
     by_question = {case.question: case.role for case in own}
     asked = zip(step.questions.values(), step.document["faults"], strict=True)
-    faults = [_aimed(fault, by_question.get(question, "")) for question, fault in asked]
-    burst = situations.named(verified.situation).burst
+    faults = [_aim_at_role(fault, by_question.get(question, "")) for question, fault in asked]
+    burst = situations.get_situation(verified.situation).burst
     return replace(step, document=step.document | {"faults": faults} | ({"burst": burst} if burst else {}))
 
 
-def _aimed(fault: Json, role: str) -> Json:
+def _aim_at_role(fault: Json, role: str) -> Json:
     if role in ("", roles.FOLLOWER):  # a question that needs a follower chooses one
         return fault
     return {
-        key: value | {"nodes": roles.aimed([value["nodes"]], role)[0]}
+        key: value | {"nodes": roles.aim_at_role([value["nodes"]], role)[0]}
         if isinstance(value, dict) and isinstance(value.get("nodes"), str)
         else value
         for key, value in fault.items()
     }
 
 
-def _part(steps: Sequence[Step], key: str, services: list[str]) -> Step:
+def _find_step(steps: Sequence[Step], key: str, services: list[str]) -> Step:
     """Returns the step, or the part of a step, that has this key. Raises BadInput with a suggestion if there is none."""
     try:
         step_key = key.removesuffix(PART)  # a user writes `web#` for the step, since `web` means the service

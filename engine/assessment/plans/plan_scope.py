@@ -10,7 +10,7 @@ from engine import kinds
 from engine.assessment.plan_parts import Journey
 from engine.assessment.questions import reads_back
 from engine.experiment import Experiment, destinations, journeys
-from engine.experiment.reader import shown
+from engine.experiment.reader import format_duration
 from engine.experiment.templates.aims import Application
 from engine.formats import units
 from engine.formats.json_object import Json
@@ -67,7 +67,7 @@ class Scope:
         self._user_facing = [
             s for s in self.known.values() if s.name in with_journeys or s.name == entry.name
         ]
-        self._redelivery = max(kinds.of(service.kind).redelivery for service in self.services)
+        self._redelivery = max(kinds.facts_of(service.kind).redelivery for service in self.services)
         self.rate = math.inf  # that of the slowest journey; reading the journeys already needs a value
         self.journeys = self._journey_summaries()
         self.rate = min((journey.rate for journey in self.journeys), default=math.inf)
@@ -131,7 +131,7 @@ class Scope:
         time_for_five_journeys = math.ceil(5 / self.rate)
         timeout = max(RECOVERY_TIMEOUT, time_for_five_journeys)
         stable = max(STABLE, round(WITH_JITTER * check_interval(self.rate), 2))
-        redelivery = {"redelivery": shown(self._redelivery)} if self._redelivery else {}
+        redelivery = {"redelivery": format_duration(self._redelivery)} if self._redelivery else {}
         return {
             "name": name[:MAX_NAME],
             "target": target.name,
@@ -141,13 +141,13 @@ class Scope:
             ],
             "watch": list(others),
             **({"journeys": self._extra_journeys} if self._extra_journeys else {}),
-            "baseline": shown(self.baseline),
+            "baseline": format_duration(self.baseline),
             "exited": "remember",
             "pace": {},
             "faults": faults,
             "recovery": {
-                "timeout": shown(timeout),
-                "stable": shown(stable),
+                "timeout": format_duration(timeout),
+                "stable": format_duration(stable),
                 "after_each": True,
                 **redelivery,
             },
@@ -165,7 +165,7 @@ class Scope:
             "exited": "start",
             "baseline": "1s",
             "faults": [fault],
-            "recovery": {"timeout": shown(RECOVERY_TIMEOUT), "stable": "1s"},
+            "recovery": {"timeout": format_duration(RECOVERY_TIMEOUT), "stable": "1s"},
         }
 
     def _health_check(self, service: Target) -> Json:
@@ -175,7 +175,7 @@ class Scope:
         """
         probe = dict([probe_of(service)])
         has_journeys = self.rate != math.inf
-        rare_interval = shown(check_interval(self.rate)) if "http" in probe else CHECK_INTERVAL
+        rare_interval = format_duration(check_interval(self.rate)) if "http" in probe else CHECK_INTERVAL
         state = {"probe": probe, "every": rare_interval if has_journeys else _INTERVAL_WITHOUT_JOURNEYS}
         return state if service.connection.timeout else {**state, "timeout": CHECK_TIMEOUT}
 
@@ -189,9 +189,9 @@ class Scope:
         """Parses the document as its run will, with stored journeys and the faults' destinations. Raises BadInput."""
         known = list(self.known.values())
         experiment = Experiment.from_dict(document).with_lost_services(known)
-        return destinations.bound(journeys.with_all_journeys(experiment, known), known)
+        return destinations.bind_services(journeys.with_all_journeys(experiment, known), known)
 
-    def renamed(self, document: Json) -> dict[str, str]:
+    def map_journey_names(self, document: Json) -> dict[str, str]:
         """Maps a journey's name in the runs of this experiment document to its name in the plan, if the two differ."""
         services = {journey.service for journey in self.journeys}
         in_run = (journey for journey in self.experiment(document).journeys if journey.service in services)

@@ -67,7 +67,7 @@ def plan(
         )
 
     # Collect the steps and the gaps of the full plan.
-    sockets = seen_calls.over_sockets(calls)
+    sockets = seen_calls.unix_socket_calls(calls)
     scope = Scope(entry, services, journeys, {name for _, name in sockets})
     planner = StepPlanner(scope, options, allow, rehearse, sockets)
     repairs = partial(planner.repairs, has_restarts=options.restart or offers_restarts)
@@ -75,20 +75,20 @@ def plan(
     has_only_store_steps = not scope.journeys and of_store.replaces_other_steps(store, options.only)
     if has_only_store_steps and entry.kind not in SPEAKS_HTTP:
         # Such a store depends only on the coordinator that elects its leader.
-        planner.not_tested += [of_store.of_coordinator(entry, name) for name in entry.depends_on]
+        planner.not_tested += [of_store.coordinator_gap(entry, name) for name in entry.depends_on]
         calls = ()
     else:
         planner.add_application(has_entry_nodes=not has_only_store_steps)
     if not options.failover_command:
         planner.add_lost_places(store)
     unselected = [step for step in planner.steps if selection.is_unselected(step, options)]
-    planner.not_tested += map(selection.unselected, unselected)
+    planner.not_tested += map(selection.unselected_gap, unselected)
     wanted = (step for step in planner.steps if step not in unselected)
     all_steps = tuple(sorted(wanted, key=lambda step: stages.stage_of(step, scope)))
     all_steps += tuple(
         step for search in questions.searches() for step in search.steps(all_steps, scope.journeys, options)
     )
-    unlisted = list(seen_calls.unlisted(calls, scope))
+    unlisted = list(seen_calls.unlisted_call_gaps(calls, scope))
     description_gaps = (
         [] if store and not scope.journeys else _description_gaps(scope, has_calls=bool(unlisted))
     )
@@ -96,20 +96,22 @@ def plan(
 
     # Narrow that down to what the options select and allow.
     if options.verifies:
-        chosen, not_tested = plan_choice.for_verification(all_steps, all_gaps, options.only, options.verifies)
+        chosen, not_tested = plan_choice.choose_for_verification(
+            all_steps, all_gaps, options.only, options.verifies
+        )
     else:
-        chosen, not_tested = plan_choice.chosen(all_steps, all_gaps, options.only, options.calls)
-    not_tested += tuple(selection.inapplicable(entry, options.only, chosen, not_tested))
+        chosen, not_tested = plan_choice.choose_steps(all_steps, all_gaps, options.only, options.calls)
+    not_tested += tuple(selection.inapplicable_gaps(entry, options.only, chosen, not_tested))
     # The guard comes after the choice, so that a person who names a step without consent learns the reason.
-    chosen, not_tested = planner.guard.applied(chosen, not_tested)
-    all_steps, all_gaps = planner.guard.applied(all_steps, all_gaps)
+    chosen, not_tested = planner.guard.mark_or_drop(chosen, not_tested)
+    all_steps, all_gaps = planner.guard.mark_or_drop(all_steps, all_gaps)
     fallbacks: tuple[str, ...] = ()
     if options.known:
-        fallbacks = changes.fallbacks(chosen, options.known, options.budget)
-        chosen, not_tested = changes.chosen(chosen, not_tested, options.known, options.budget)
+        fallbacks = changes.fallback_hang_keys(chosen, options.known, options.budget)
+        chosen, not_tested = changes.choose_changed_steps(chosen, not_tested, options.known, options.budget)
     if options.quick:
         all_steps, all_gaps = chosen, not_tested
-        chosen, not_tested = quick.chosen(chosen, not_tested, is_cluster=len(entry.nodes) > 1)
+        chosen, not_tested = quick.choose_quick_steps(chosen, not_tested, is_cluster=len(entry.nodes) > 1)
 
     full = tuple(step for step in all_steps if not questions.is_search(step) or step in chosen)
     return Plan(
@@ -121,7 +123,7 @@ def plan(
         tuple(scope.journeys),
         tuple(repairs(chosen)),
         options.fail_on,
-        *estimates.bounds(chosen),
+        *estimates.duration_bounds(chosen),
         time_limit=quick.TIME_LIMIT if options.quick else 0.0,
         unlisted=tuple(gap for gap in unlisted if gap in not_tested),
         full=None if full == chosen else FullPlan(full, all_gaps, tuple(repairs(full))),
@@ -182,5 +184,5 @@ def _service_summary(service: Target, planner: StepPlanner, *, asks_for_socket: 
         has_driver=any(node.control for node in service.nodes),
         port_only=service.connection.port_only,
         has_backend=bool(backends.statuses(service)),
-        has_socket=asks_for_socket and seen_calls.has_socket(service),
+        has_socket=asks_for_socket and seen_calls.listens_on_unix_socket(service),
     )

@@ -10,17 +10,17 @@ from engine.assessment.call_question import continuing
 from engine.assessment.call_question import steps as each_call
 from engine.assessment.cluster import safer_client
 from engine.assessment.coverage import planned, single_calls
-from engine.assessment.diagnosis.stopped_effects import first_stop
+from engine.assessment.diagnosis.stopped_effects import first_stopping_fault
 from engine.assessment.plan_parts import CHECK, CONTINUE, Plan, Step, Try
 from engine.assessment.plan_tuning import early_ends, order, quick
 from engine.assessment.progress import repeats, saved_experiments
 from engine.assessment.progress.course_record import MAX_FAILURES, Record, has_begun
-from engine.assessment.progress.question_answers import left_blocked, left_exited, stays_broken
+from engine.assessment.progress.question_answers import describe_host_ban, has_exited_node, stays_broken
 from engine.assessment.questions import is_search, next_search_step
 from engine.assessment.result import CoverageRow
 from engine.assessment.signs import reading
-from engine.assessment.signs.observations import observations
-from engine.experiment.reader import shown
+from engine.assessment.signs.observations import list_observations
+from engine.experiment.reader import format_duration
 from engine.formats import text
 from engine.judge.result import Result
 
@@ -55,7 +55,7 @@ def next_action(plan: Plan, tries: Sequence[Try], *, after_pause: bool = False) 
     record = Record(plan, tries)
     if stuck := _failed_rollbacks(record):
         return Action(DONE, text=f"Rollback failed: {stuck[0]}. Resolve that, then assess again.")
-    if record.all_runs and (ban := left_blocked(record.all_runs[-1][1])):
+    if record.all_runs and (ban := describe_host_ban(record.all_runs[-1][1])):
         return Action(DONE, text=f"{ban} Then assess again.")
     # `pacing` adapts the rate of test requests to what the application can take.
     pacing = record.pacing
@@ -73,14 +73,14 @@ def next_action(plan: Plan, tries: Sequence[Try], *, after_pause: bool = False) 
     if action.step is None or action.step.is_experiment:
         return action
     if after_pause and is_restart(action.step):
-        return Action(RUN, pacing.paced(plan.step(CHECK)))
+        return Action(RUN, pacing.apply_pace(plan.step(CHECK)))
     why = pacing.sentence if pacing.has_changed and action.kind == RUN else action.text
-    paced_step = pacing.paced(action.step)
+    paced_step = pacing.apply_pace(action.step)
     # If the health checks have missed an earlier outage, a fault no longer waits for them to detect it.
-    step = blind_checks.without_wait(plan, paced_step, record.runs)
-    step = safer_client.with_options(plan, step, record.runs)
-    step = quick.limited(plan, step, tries)
-    step = step if after_pause else early_ends.shortened(plan, step, record)
+    step = blind_checks.drop_wait_for_detection(plan, paced_step, record.runs)
+    step = safer_client.apply_safer_options(plan, step, record.runs)
+    step = quick.limit_to_time_left(plan, step, tries)
+    step = step if after_pause else early_ends.allow_early_end(plan, step, record)
     return replace(action, step=_with_time_for_backlog(step, record), text=why)
 
 
@@ -95,11 +95,14 @@ def _with_time_for_backlog(step: Step, record: Record) -> Step:
         return step
     _, fault_result = record.runs[fault_runs[-1]]
     has_later_run = fault_runs[-1] < len(record.runs) - 1
-    may_work_again = has_later_run or left_exited(fault_result)
-    if not (may_work_again and (stop := first_stop(fault_result))):
+    may_work_again = has_later_run or has_exited_node(fault_result)
+    if not (may_work_again and (stop := first_stopping_fault(fault_result))):
         return step
     backlog_seconds = (fault_result.duration or stop.injected_at) - fault_result.faults[0].injected_at
-    recovery = {**step.document.get("recovery", {}), "redelivery": shown(math.ceil(backlog_seconds))}
+    recovery = {
+        **step.document.get("recovery", {}),
+        "redelivery": format_duration(math.ceil(backlog_seconds)),
+    }
     return replace(step, document={**step.document, "recovery": recovery})
 
 
@@ -128,7 +131,9 @@ def _is_out_of_time(plan: Plan, record: Record) -> bool:
 
 def _has_defect(plan: Plan, record: Record) -> bool:
     """Returns whether the runs so far have found a defect. A risk, which only follows from the set-up, does not count."""
-    return any(not found.is_risk for found in reading.read(observations(plan, record.tries)).findings)
+    return any(
+        not found.is_risk for found in reading.derive_findings(list_observations(plan, record.tries)).findings
+    )
 
 
 def _failed_rollbacks(record: Record) -> list[str]:
@@ -150,15 +155,19 @@ def _next_question(plan: Plan, record: Record) -> Action:
     Repeats come after all other faults, since one of those often confirms the same finding.
     """
     # First, a test may be repeated with safer client options. `breaks` says that a step would break the application again.
-    if (safer_step := safer_client.next_step(plan, record.runs)) and not record.breaks(safer_step):
+    if (safer_step := safer_client.next_repeat_step(plan, record.runs)) and not record.breaks(safer_step):
         return Action(RUN, safer_step)
-    turns = order.turns(plan.steps, record.timeouts) if plan.widest_first else order.as_planned(plan.steps)
+    turns = (
+        order.widest_turns_first(plan.steps, record.timeouts)
+        if plan.widest_first
+        else order.turns_as_planned(plan.steps)
+    )
     for step, questions in turns:
         if part := record.open_part(step, questions):
             first_question = next(iter(part.questions.values()))
             failures = record.of(part, first_question).failures
             return Action(RUN, part, f"Again. {failures[-1]}" if failures else "")
-    for key in reading.doubted(plan, record.tries):
+    for key in reading.steps_to_confirm(plan, record.tries):
         with suppress(KeyError):  # a quick plan may lack the hang that confirms a held call
             if record.may_repeat(step := plan.step(key)) and not record.breaks(step):
                 return Action(RUN, step, "Repeats the test to confirm a surprising result.")
@@ -175,7 +184,7 @@ def _step_for_undecided_calls(plan: Plan, record: Record) -> Step | None:
 
     One step of the plan fails each call of a request in turn. Its earlier runs may have had no time for some calls.
     """
-    step, results = next(filter(each_call.is_step, plan.steps), None), record.call_results
+    step, results = next(filter(each_call.is_call_step, plan.steps), None), record.call_results
     if not (step and results):
         return None
     failed_attempts = record.of(step, step.asked[0]).failures
@@ -184,7 +193,7 @@ def _step_for_undecided_calls(plan: Plan, record: Record) -> Step | None:
     run_count = sum(earlier.key == step.key for earlier, _ in record.runs)
     if run_count >= continuing.MAX_FURTHER_RUNS:
         return None
-    untested_part = continuing.undecided(step, results, single_calls.rows(results))
+    untested_part = continuing.narrow_to_undecided(step, results, single_calls.single_call_rows(results))
     return untested_part and quick.fitting_part(plan, untested_part, record.pacing.all_tries)
 
 
@@ -230,9 +239,9 @@ def _needed_repair(plan: Plan, record: Record) -> Action | None:
         ((step, result) for step, result in reversed(runs) if step.questions and result.faults),
         (check, checks[-1]),
     )
-    if checks[-1].doubt and not (checks[-1].not_running or broken_services.crashed(cause_result)):
+    if checks[-1].doubt and not (checks[-1].not_running or broken_services.crashed_services(cause_result)):
         return Action(WAIT, check, f"Can't tell whether the application works: {checks[-1].doubt}.")
-    suspects, why = broken_services.now(plan, cause, cause_result, later_runs, restarted)
+    suspects, why = broken_services.find_broken_now(plan, cause, cause_result, later_runs, restarted)
     if restart := _allowed_restart(plan, record, cause, [name for name in suspects if name not in restarted]):
         return Action(RUN, restart, f"{why}.")
     starts = [record.failed_starts[name] for name in suspects if name in record.failed_starts]
@@ -241,9 +250,11 @@ def _needed_repair(plan: Plan, record: Record) -> Action | None:
 
 def _repair_after_run(plan: Plan, record: Record, check: Step, step: Step, result: Result) -> Action | None:
     """Returns the restart of a service that crashed in this run, or the step `check` if the application may still be broken."""
-    crashed = broken_services.crashed(result) if stays_broken(result) else []
+    crashed = broken_services.crashed_services(result) if stays_broken(result) else []
     if restart := _allowed_restart(plan, record, step, crashed):
-        return Action(RUN, restart, f"{broken_services.after(plan, step, result, set()).sentence}.")
+        return Action(
+            RUN, restart, f"{broken_services.find_broken_after(plan, step, result, set()).sentence}."
+        )
     # The application may have recovered since the run ended, such as from a backlog.
     return Action(RUN, check) if _may_be_broken(result) else None
 
@@ -280,7 +291,7 @@ def _may_be_broken(result: Result) -> bool:
     """Returns whether the run ended without a recovery, with a stopped worker or without a verified rollback."""
     return (
         stays_broken(result)
-        or bool(first_stop(result))
+        or bool(first_stopping_fault(result))
         or any(fault.state != "clean" for fault in result.faults)
     )
 
@@ -316,11 +327,11 @@ def open_rows(
     plan: Plan, record: Record, proven: Collection[str], breaking: Collection[str]
 ) -> list[CoverageRow]:
     """Returns a row of the coverage table for each thing still missing: a test's result, a rollback, or the end of a search."""
-    rows = list(planned.unanswered(plan, record, _why_not_reached(plan, record), proven, breaking))
+    rows = list(planned.unanswered_rows(plan, record, _why_not_reached(plan, record), proven, breaking))
     if _failed_rollbacks(record):
-        rows.append(planned.obstacle(plan, "A rollback failed."))
+        rows.append(planned.obstacle_row(plan, "A rollback failed."))
     if _next_search_step(plan, record):
-        rows.append(planned.obstacle(plan, UNFINISHED_SEARCH))
+        rows.append(planned.obstacle_row(plan, UNFINISHED_SEARCH))
     return rows
 
 

@@ -10,11 +10,16 @@ from typing import NamedTuple
 from engine.assessment import paths
 from engine.assessment.call_question import continuing
 from engine.assessment.call_question import steps as each_call
-from engine.assessment.diagnosis.stopped_effects import first_stop
+from engine.assessment.diagnosis.stopped_effects import first_stopping_fault
 from engine.assessment.plan_parts import CHECK, OF_ALL_ARROWS, Plan, Step, Try
 from engine.assessment.plan_tuning.pace import RAISE_LIMIT, Pacing
-from engine.assessment.progress.question_answers import JOURNEY_REMEDIES, answers, left_exited, stays_broken
-from engine.assessment.questions import Trait, named
+from engine.assessment.progress.question_answers import (
+    JOURNEY_REMEDIES,
+    has_exited_node,
+    reasons_unanswered,
+    stays_broken,
+)
+from engine.assessment.questions import Trait, get_question
 from engine.assessment.signs.proof import trials
 from engine.assessment.timeouts import known
 from engine.judge.result import Result
@@ -28,12 +33,12 @@ _MISSED = (Cause.NO_EFFECT, Cause.UNREAD)  # the second has its remedy in its te
 
 
 def has_begun(result: Result) -> bool:
-    """Whether the application was steady when the run began."""
+    """Returns whether the application was steady when the run began."""
     return result.started and (result.ending == "finished" or bool(result.faults))
 
 
 @dataclass
-class Asked:
+class QuestionTally:
     runs: int = 0
     is_answered: bool = False
     failures: list[str] = field(default_factory=list)  # why runs gave no answer
@@ -48,14 +53,18 @@ class _Break(NamedTuple):
     is_mended: bool  # the assessment ends such an outage without a person
 
     def covers(self, question: str) -> bool:
-        """Whether asking this could only break the application in the same way, or would need a person again."""
-        is_refused = any(Trait.REFUSES in named(name).traits for name in self.questions)
-        is_alike = question in self.questions or (is_refused and named(question).traits in ONLY_DISCONNECT)
+        """Returns whether this question could only break the application the same way, or would need a person again."""
+        is_refused = any(Trait.REFUSES in get_question(name).traits for name in self.questions)
+        is_alike = question in self.questions or (
+            is_refused and get_question(question).traits in ONLY_DISCONNECT
+        )
         return is_alike or not self.is_mended
 
 
 def _needed_person(later: Sequence[tuple[Step, Result]]) -> bool:
-    """A failed check that another one follows is a wait: no restart was left to try."""
+    """Returns whether the repairs waited for a person. A failed check followed by another one shows that no restart was
+    left to try.
+    """
     repairs = list(takewhile(lambda run: not run[0].questions, later))
     return any(
         step.key == after.key == CHECK and (stays_broken(result) or not has_begun(result))
@@ -84,28 +93,28 @@ class Record:
         self.failed_starts = {
             start.service: start.text for _, run in self.all_runs for start in run.failed_starts
         }
-        self._asked: dict[tuple[str, str], Asked] = {}
+        self._asked: dict[tuple[str, str], QuestionTally] = {}
         self._breaking: list[_Break] = []
         was_checked = False  # whether the run before was a check that passed
         for i, ((step, result), after) in enumerate(zip_longest(self.runs, self.runs[1:])):
             worked = has_begun(after[1]) if after and after[0].key == CHECK else None
-            self._count(step, result, was_broken=worked is False)
-            worked = worked and not left_exited(result)
+            self._count_run(step, result, was_broken=worked is False)
+            worked = worked and not has_exited_node(result)
             # After a failed single call and a restart, the other questions may still show more.
             may_break = step.questions and step.key not in OF_ALL_ARROWS
             is_stuck = bool(result.faults) and stays_broken(result) and not worked
             # A run that fails calls may reset connections before its baseline, which can break the application.
             was_reset = was_checked and not result.started and step.service != step.dependency
-            is_stopped = worked is False and (first_stop(result) or was_reset)
+            is_stopped = worked is False and (first_stopping_fault(result) or was_reset)
             if may_break and (is_stuck or is_stopped):
-                blamed = [stop] if (stop := first_stop(result)) else result.faults[-1:]
+                blamed = [stop] if (stop := first_stopping_fault(result)) else result.faults[-1:]
                 questions = tuple(step.question(fault.id) for fault in blamed) or step.asked
-                is_sure = not (is_stuck and any(list(answers(step, result).values())[-1:]))
+                is_sure = not (is_stuck and any(list(reasons_unanswered(step, result).values())[-1:]))
                 is_mended = plan.restarts and not _needed_person(self.runs[i + 1 :])
                 self._breaking.append(_Break(step, questions, is_sure, is_mended))
             was_checked = step.key == CHECK and has_begun(result)
         # The questions that another step has answered
-        self.replaced = list(each_call.replaced(plan, self.tries))
+        self.replaced = list(each_call.replaced_questions(plan, self.tries))
         self.replaced += self.timeouts.needless_hangs(plan) if plan.fallbacks else []
         for step, question in self.replaced:
             self.of(step, question).is_answered = True
@@ -115,12 +124,13 @@ class Record:
         runs = zip((step for step, _ in self.runs), self.tries, strict=True)
         return known.Timeouts(self._plan, list(runs) if self._plan.widest_first else [])
 
-    def of(self, step: Step, question: str) -> Asked:
-        return self._asked.setdefault((step.whole, question), Asked())
+    def of(self, step: Step, question: str) -> QuestionTally:
+        """Returns how often this question of the step has run, whether it has its answer, and why runs failed."""
+        return self._asked.setdefault((step.whole, question), QuestionTally())
 
-    def _count(self, step: Step, result: Result, *, was_broken: bool) -> None:
-        """A step is not to blame for a stop, nor for an application that was broken before it."""
-        given = answers(step, result)
+    def _count_run(self, step: Step, result: Result, *, was_broken: bool) -> None:
+        """Counts a run for each of its questions. A stop, or an application that was broken before, is no failure."""
+        given = reasons_unanswered(step, result)
         for question in step.asked:
             asked = self.of(step, question)
             if result.ending == "finished" and question not in given and given:
@@ -132,8 +142,8 @@ class Record:
                 asked.failures.append(given.get(question) or result.ending_reason or result.headline)
 
     def open_part(self, step: Step, among: Collection[str] = ()) -> Step | None:
-        """The part of the step to run next, or of these questions; None where nothing more is to be asked."""
-        if each_call.is_step(step) and self.of(step, step.asked[0]).is_answered:
+        """Returns the part of the step to run next, limited to `among` if given, or None if nothing is left."""
+        if each_call.is_call_step(step) and self.of(step, step.asked[0]).is_answered:
             return self._rest_of_calls(step)
         questions = [
             question
@@ -149,22 +159,25 @@ class Record:
     def _rest_of_calls(self, step: Step) -> Step | None:
         tables = [result for own, result in self.runs if own.key == step.key and result.ending == "finished"]
         may_go_on = self._may_ask(step, step.asked[0])
-        return continuing.rest(step, tables, may_restart=self._plan.restarts) if may_go_on else None
+        return continuing.remaining_step(step, tables, may_restart=self._plan.restarts) if may_go_on else None
 
     @cached_property
     def call_results(self) -> list[Result]:
         """Returns the results of the runs that have a table of single calls."""
         tables = ((step, result) for step, result in self.runs if result.traced_arrows)
-        return [result for step, result in tables if not any(answers(step, result).values())]
+        return [result for step, result in tables if not any(reasons_unanswered(step, result).values())]
 
     def _is_open(self, step: Step, question: str) -> bool:
-        """A fault that hit no call gets one more run if others did: an open circuit breaker may have been the cause."""
+        """Returns whether the question needs a run. A fault that hit no call gets one more if other faults did, since an
+        open circuit breaker may have been the cause.
+        """
         asked = self.of(step, question)
         is_used = any(self.of(step, other).is_answered for other in step.asked)
         missed = sum(cause_of(why) in _MISSED for why in asked.failures)
         return not asked.is_answered and missed <= is_used and self._may_ask(step, question)
 
     def is_settled(self, step: Step, question: str) -> bool:
+        """Returns whether the question has its answer, last hit no call, or waits for a timeout to be fixed."""
         asked = self.of(step, question)
         has_missed = any(cause_of(why) in _MISSED for why in asked.failures[-1:])
         return asked.is_answered or has_missed or self.timeouts.waits(step, question)
@@ -176,20 +189,20 @@ class Record:
         asked = self.of(step, question)
         most = MAX_RUNS + (trials.MAX_RUNS if self._plan.verifies and self._plan.verifies.situation else 0)
         has_runs_left = asked.runs < most and len(asked.failures) < MAX_FAILURES
-        return has_runs_left and not self._unstartable(step, question)
+        return has_runs_left and not self._unstartable_service(step, question)
 
-    def _unstartable(self, step: Step, question: str) -> str:
-        """The service whose nodes the question would end, although a start of one has failed; "" for none."""
+    def _unstartable_service(self, step: Step, question: str) -> str:
+        """Returns the service whose nodes the question would end, although a start of one has failed, or ""."""
         ended = (service for own, _, service in step.endings if own == question) if self.failed_starts else ()
         return next((service for service in ended if service in self.failed_starts), "")
 
     def breaks(self, step: Step) -> bool:
-        """Whether a question of the step would break the application again, and all its others are settled."""
+        """Returns whether a question of the step would break the application again, and all others are settled."""
         others = [question for question in step.asked if not self._would_break(step, question)]
         return len(others) < len(step.asked) and all(self.is_settled(step, name) for name in others)
 
     def _would_break(self, step: Step, question: str) -> bool:
-        """Whether the application has stayed broken after a fault that the same callers would feel again."""
+        """Returns whether the application stayed broken after a fault that the same callers would feel again."""
         sure = [
             earlier.is_sure
             for earlier in self._breaking
@@ -200,10 +213,10 @@ class Record:
         return any(sure) or len(sure) >= MAX_FAILURES
 
     def why_unanswered(self, step: Step, question: str) -> tuple[str, str] | None:
-        """The reason and the remedy; None where it is only not its turn yet."""
+        """Returns why the question has no answer, with a remedy, or None if it is only not its turn yet."""
         if self.pacing.obstacle:
             return self.pacing.obstacle
-        if service := self._unstartable(step, question):
+        if service := self._unstartable_service(step, question):
             return (
                 f"{self.failed_starts[service]} The assessment will not kill or stop any more nodes of {service}.",
                 "Check how the node starts, or set its restart_command. Then assess again.",

@@ -37,12 +37,12 @@ class Position:
 
     @property
     def waited(self) -> float:
-        """The time for which the checks have found the application broken."""
+        """Returns the seconds for which the checks have found the application broken."""
         return self.check_ages[0] - self.check_ages[-1] if self.check_ages else 0.0
 
     @property
     def time_to_check(self) -> float:
-        """The rest of the pause before the next check. The last check begins when the wait runs out."""
+        """Returns the seconds until the next check. The last check begins when the wait runs out."""
         if not self.check_ages:
             return 0.0
         pause = min(max(FIRST_PAUSE, self.waited / 4), MAX_PAUSE, self.max_wait - self.waited)
@@ -61,7 +61,7 @@ class Keeper(Protocol):
         """Returns the plan with the restarts that are allowed now, and all runs that have ended."""
 
     def enter_state(self, state: State, reason: str) -> None:
-        """Is called before each run, at the end, and repeatedly during a wait."""
+        """Records the state. It is called before each run, at the end, and repeatedly during a wait."""
 
     def start_run(self, step: Step) -> None:
         """Performs or queues the run. Raises EngineError if a safeguard refuses it."""

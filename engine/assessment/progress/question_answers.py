@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from engine.assessment.cluster import measured
-from engine.assessment.diagnosis.stopped_effects import first_stop, left_waiting
+from engine.assessment.diagnosis.stopped_effects import first_stopping_fault, has_left_jobs_waiting
 from engine.assessment.plan_parts import HELD_CALLS, Step
 from engine.formats import text
 from engine.judge.fault_effects.traffic_signs import host_bans
@@ -25,8 +25,8 @@ JOURNEY_REMEDIES = {
 }
 
 
-def answers(step: Step, result: Result) -> dict[str, str]:
-    """For each question whose fault was injected: "" if it has its answer, or else why not, as a sentence."""
+def reasons_unanswered(step: Step, result: Result) -> dict[str, str]:
+    """Maps each question whose fault was injected to the reason why it has no answer, or to "" if it has one."""
     if step.writes_data:
         has_begun = result.started and (result.faults or not step.document["faults"])
         return dict.fromkeys(step.asked, _why_unchecked(result)) if has_begun else {}
@@ -45,8 +45,8 @@ def answers(step: Step, result: Result) -> dict[str, str]:
 
 
 def _why_unchecked(result: Result) -> str:
-    """Of a run under a workload. Neither a busy host nor an early end excuses a lost write."""
-    if measured.lost(result) or (result.locks and result.locks.overlaps):
+    """Returns why a run under a workload gave no answer, or "". A lost write counts even after an early end."""
+    if measured.count_lost_writes(result) or (result.locks and result.locks.overlaps):
         return ""
     if result.ending != "finished":
         return f"The run ended early: {text.uncapitalize(result.ending_reason.rstrip('.'))}."
@@ -58,21 +58,22 @@ def _why_unchecked(result: Result) -> str:
         return f"The fault did not work as planned: {untested}."
     if result.locks:  # its rule tells whether the lock was tested
         return ""
-    return "The data could not be read at the end." if measured.lost(result) is None else ""
+    return "The data could not be read at the end." if measured.count_lost_writes(result) is None else ""
 
 
 def _why_spoiled(step: Step, pulses: Sequence[Fault], result: Result) -> str:
+    """Returns why the faults of one question gave no usable answer, such as a stall, or "" if they did."""
     if result.ending != "finished":
         return f"The run ended early: {text.uncapitalize(result.ending_reason.rstrip('.'))}."
     last = pulses[-1]
-    if last == result.faults[-1] and (ban := left_blocked(result)):
+    if last == result.faults[-1] and (ban := describe_host_ban(result)):
         return ban
-    if last == result.faults[-1] and (refusal := _locked_out(result)):
+    if last == result.faults[-1] and (refusal := _refused_login_error(result)):
         return f"The login was refused at {refusal.rstrip('.')}."
     start, end = pulses[0].injected_at, last.healing_at or last.healed_at or last.injected_at
-    if (stop := first_stop(result)) and stop.injected_at < start:
+    if (stop := first_stopping_fault(result)) and stop.injected_at < start:
         return "A data check had stopped finding new data after an earlier fault."
-    if left_waiting(last, result):
+    if has_left_jobs_waiting(last, result):
         return "Jobs may still have been waiting when a later fault ended a process."
     later = [fault.injected_at for fault in result.faults if fault.injected_at > last.injected_at]
     for rejected in result.own_load.rejections if result.own_load else ():
@@ -115,7 +116,7 @@ def unknown_journeys(step: Step, pulses: Sequence[Fault], result: Result) -> dic
 
 
 def is_in_doubt(under: JourneyUnderFault, result: Result) -> bool:
-    """Whether requests failed, and the judge has excused that because of overload or a gap."""
+    """Returns whether requests failed, but the verdict excused that because of overload or a gap."""
     had_outage = not under.recovered or under.time_to_recover_from_injected is not None
     has_failed = had_outage or under.availability not in (1, None)
     return bool(result.doubt) and has_failed and under.impact not in (FAILED, UNAFFECTED)
@@ -136,14 +137,14 @@ def _why_untested(fault: Fault) -> Reason:
     return Reason(f"{NO_EFFECT}: {fault.untested}.", Cause.NO_EFFECT)
 
 
-def _locked_out(result: Result) -> str:
+def _refused_login_error(result: Result) -> str:
     """Returns the error of a refused login, if nothing else kept the run from recovering."""
     is_down = any(outage.end is None for p in result.probes if not p.journey for outage in p.outages)
     return result.own_load.refused_login if result.own_load and stays_broken(result) and not is_down else ""
 
 
 def _failing_before(injected: float, result: Result) -> list[str]:
-    """The journeys whose outage began before any pass that the fault can have met, and lasted into it."""
+    """Returns the journeys whose outage began before the fault could meet them, and lasted into it."""
     usual = {journey.name: journey.usual_p99 or 0.0 for journey in result.journeys}
     return [
         f"journey {probe.probe}"
@@ -155,19 +156,19 @@ def _failing_before(injected: float, result: Result) -> list[str]:
 
 
 def stays_broken(result: Result) -> bool:
-    """Whether a probe or a journey still failed when the run had waited for its whole recovery timeout."""
+    """Returns whether a probe or a journey still failed at the end of the run's recovery timeout."""
     return any(row.name == "recovery" and row.verdict is Verdict.VIOLATED for row in result.evidence)
 
 
-def left_blocked(result: Result) -> str:
+def describe_host_ban(result: Result) -> str:
     """Returns a sentence with the remedy if a server has blocked its client's host. No restart of the client helps."""
     return next(
         (f"{row.headline.rstrip('.')}." for row in result.expectations if row.name == host_bans.NAME), ""
     )
 
 
-def left_exited(result: Result) -> bool:
-    """Whether a node was gone at the end. If the next run works, something has started it: it did not recover."""
+def has_exited_node(result: Result) -> bool:
+    """Returns whether a node was gone at the end. If the next run works, something else has started it."""
     return bool(exited_services(result))
 
 

@@ -7,7 +7,7 @@ from engine.assessment.diagnosis.rule_checks import Checked, check_all
 from engine.assessment.plan_parts import Plan, Step, Verified
 from engine.assessment.progress.course_record import MAX_FAILURES, Record
 from engine.assessment.result import Finding
-from engine.assessment.signs.observations import observations
+from engine.assessment.signs.observations import list_observations
 from engine.assessment.signs.proof import clean_runs
 
 
@@ -15,7 +15,7 @@ def next_repeat(plan: Plan, record: Record) -> tuple[Step, str] | None:
     """Returns the step to run again, with the reason. A run that shows the finding ends the verification."""
     if not (verified := plan.verifies):
         return None
-    checks = check_all(observations(plan, record.tries))
+    checks = check_all(list_observations(plan, record.tries))
     if any(sign.finding.kind == verified.kind for checked in checks for sign in checked.signs):
         return None
     for case in verified.cases:
@@ -38,12 +38,12 @@ def _why_inconclusive(checks: Sequence[Checked]) -> str:
 
 
 def _why_unproven(verified: Verified, checks: Sequence[Checked]) -> str:
-    """Returns "" unless the latest run has passed, and the passes are too few to rule out luck."""
+    """Returns the reason for another run if the latest has passed, but too few have to rule out luck."""
     if not (verified.situation and checks):
         return ""
     case = vars(verified.cases[0])
     finding = Finding(verified.kind, "", situation=verified.situation, trials=verified.trials, **case)
-    proof = clean_runs.proof(finding, clean_runs.of(checks))
+    proof = clean_runs.build_proof(finding, clean_runs.list_clean_runs(checks))
     runs = list(dict.fromkeys(checked.observation.run for checked in checks))
     if proof.needs_run(len(runs)) and proof.passes[0].run == runs[-1]:
         return f"{proof.summary}. Repeats the test to rule out luck."

@@ -25,6 +25,6 @@ def is_open(step: Step, runs: Sequence[tuple[Step, Result]]) -> bool:
 
 
 def has_ended_by_itself(result: Result) -> bool:
-    """Neither a failure nor a fault that met an abort condition is repeated."""
+    """Returns whether the run reached a verdict, an abort condition or its end, so that it is not repeated."""
     is_decided = result.verdict is not Verdict.UNKNOWN or aborts.is_by_condition(result.ending_reason)
     return is_decided or (result.started and result.ending == "finished")

@@ -20,7 +20,7 @@ from engine.assessment.plan_parts import (
     registered_name,
 )
 from engine.experiment.objectives import RTO_MARGIN
-from engine.experiment.reader import shown
+from engine.experiment.reader import format_duration
 from engine.experiment.templates.promises import POOL, shape_of
 from engine.experiment.until import Until
 from engine.formats.json_object import Json
@@ -96,12 +96,12 @@ class Loss(NamedTuple):
 
 
 def lost_responses(kind: str) -> Loss:
-    """The login to a store takes several responses, and a retry must get through all of them."""
+    """Returns how many responses to lose. A store gets fewer, since a retry must get through its whole login."""
     return Loss("50%", 20) if kind in SPEAKS_HTTP else Loss("25%", 50)
 
 
 def reads_back(journey: Definition) -> bool:
-    """Whether a step reads after one that writes. A step that polls expects to wait."""
+    """Returns whether a step reads after one that writes. A step that polls doesn't count: it expects to wait."""
     writes = [i for i, step in enumerate(journey.steps) if step.changes_data]
     return any(not (step.changes_data or step.poll) for i in writes[:1] for step in journey.steps[i:])
 
@@ -119,7 +119,7 @@ class Asking(NamedTuple):
     during: bool = False  # it begins while the fault before it in the scenario is active
 
     def entry(self, limit: float = math.inf) -> Json:
-        """As in the `faults` of an experiment, for at most `limit` seconds. A fault with `to` waits for a call."""
+        """Returns the fault's entry in an experiment, for at most `limit` seconds. With `to`, it waits for a call."""
         until, longest = self.until, self.longest
         is_at_once = self.parameters.get("may_miss") or (until and until.looked_up)
         if until and "to" in self.parameters and not is_at_once and limit > longest:
@@ -132,7 +132,7 @@ class Asking(NamedTuple):
             "during": self.during,
         }
         given = {key: text for key, text in timing.items() if text}
-        return {"for": shown(min(longest, limit)), **given, self.kind: self.parameters}
+        return {"for": format_duration(min(longest, limit)), **given, self.kind: self.parameters}
 
 
 Scenario = Sequence[Asking]  # faults that ask one question in turn
@@ -145,23 +145,24 @@ class Questions:
         self.rate = rate
 
     def sampled(self, kind: str, parameters: Json, passes: int, *, detected: bool = False) -> Asking:
-        """A fault that lasts for that many passes at the usual rate, and for fewer of a slow journey."""
+        """Returns a fault that lasts for that many passes at the usual rate, and for fewer of a slow journey."""
         passes = min(passes, math.ceil(min(self.rate, passes) * passes / 2))
         return self.lasting(kind, parameters, passes, detected=detected)
 
     def lasting(self, kind: str, parameters: Json, passes: int, *, detected: bool = False) -> Asking:
+        """Returns a fault that lasts for that many passes of the slowest journey, and for at least 3."""
         passes = max(MIN_PASSES, passes)
         usual = max(LEAST, passes / self.rate)
         return Asking(kind, parameters, usual, math.ceil(usual) + 8, Until(LEAST, passes, detected=detected))
 
     def until_timeout(self, kind: str, parameters: Json) -> Asking:
-        """A fault that lasts until the caller has given up some calls, or has shown that it never does."""
+        """Returns a fault that lasts until the caller has given up some calls, or has shown that it never does."""
         first = math.ceil(1 / self.rate) - 1 if self.rate < 1 else 0
         return Asking(kind, parameters, 5 + first, LONGEST_WAIT + first, Until(LEAST, MIN_PASSES, timeouts=3))
 
     def of_calls(self, question: str, dependency: Target, *, to: bool) -> list[Asking]:
         """Returns the first fault of each scenario. Raises Refused."""
-        return [scenario[0] for scenario in named(question).scenarios(Subject(dependency, self, to))]
+        return [scenario[0] for scenario in get_question(question).scenarios(Subject(dependency, self, to))]
 
     def of_nodes(self, question: str, service: Target) -> list[Asking]:
         return self.of_calls(question, service, to=False)
@@ -189,7 +190,7 @@ class Subject(NamedTuple):
 
     @property
     def is_optional(self) -> bool:
-        """Whether it is an optional dependency, or behind one. A fallback may then need time to set in."""
+        """Returns whether the service is an optional dependency, or behind one. A fallback may need time to set in."""
         names = {name for service in self.services for name in service.optional}
         while behind := {n for s in self.services if s.name in names for n in s.depends_on} - names:
             names |= behind
@@ -197,7 +198,7 @@ class Subject(NamedTuple):
 
     @property
     def calls(self) -> Json:
-        """The parameters of a fault that hits all calls to the service."""
+        """Returns the parameters of a fault that hits all calls to the service."""
         return {"nodes": "all", "to": self.service.name} if self.at_caller else {"nodes": "all"}
 
 
@@ -266,8 +267,8 @@ class Search(Question):
 REGISTRY: Registry[Question] = Registry(__name__, Question, "question", family="questions")
 
 
-def named(name: str) -> Question:
-    """A stored question that this version lacks gets neutral wording and no traits."""
+def get_question(name: str) -> Question:
+    """Returns the question with this name. One that this version lacks gets neutral wording and no traits."""
     return REGISTRY.get(registered_name(name))() if is_known(name) else Question()
 
 
@@ -277,19 +278,21 @@ def is_known(name: str) -> bool:
 
 def circumstance(name: str, dependency: str, leader: str = "the leader") -> str:
     """Returns words such as `while db was down`."""
-    return named(name).circumstance.format(dependency=dependency, leader=leader, place=place_lost_in(name))
+    return get_question(name).circumstance.format(
+        dependency=dependency, leader=leader, place=place_lost_in(name)
+    )
 
 
-def in_order() -> dict[str, Question]:
+def questions_in_order() -> dict[str, Question]:
     return {name: cls() for name, cls in sorted(REGISTRY, key=lambda member: member[1].order)}
 
 
 def searches() -> list[Search]:
-    return [question for question in in_order().values() if isinstance(question, Search)]
+    return [question for question in questions_in_order().values() if isinstance(question, Search)]
 
 
 def is_search(step: Step) -> bool:
-    return any(isinstance(named(name), Search) for name in step.asked)
+    return any(isinstance(get_question(name), Search) for name in step.asked)
 
 
 def next_search_step(plan: Plan, tries: Sequence[Try]) -> Step | None:
@@ -298,7 +301,7 @@ def next_search_step(plan: Plan, tries: Sequence[Try]) -> Step | None:
     return next(filter(None, (search.next_step(plan, tries) for search in searches())), None)
 
 
-def restart_of(service: Target) -> Asking:
-    """Of all its nodes, to repair it."""
+def plan_repair_restart(service: Target) -> Asking:
+    """Returns the fault that restarts all nodes of a service in turn, to repair it."""
     nodes = len(service.nodes)
     return Asking("rolling-restart", {"nodes": "all"}, 2 * nodes, 45 * nodes, Until(0.5))

@@ -2,7 +2,7 @@ from collections.abc import Iterator
 
 from engine import kinds
 from engine.assessment.questions import Asking, Question, Scenario, Subject, Trait
-from engine.assessment.questions.shared.node_faults import stopping
+from engine.assessment.questions.shared.node_faults import fault_to_stop_all
 from engine.drivers.local import calls_in_kernel, node_supervision
 from engine.errors import Refused
 from engine.experiment.templates.promises import CLUSTER, shape_of
@@ -31,7 +31,7 @@ class ColdStart(Question):
     def scenarios(self, subject: Subject) -> list[Scenario]:
         if not (caller := subject.caller):
             return []
-        if not (outages := list(_outages(subject, caller))):
+        if not (outages := list(_possible_outages(subject, caller))):
             raise Refused(
                 f"Can't block the calls from a new process of {caller.name} to {subject.service.name}.",
                 f"Route the calls of {caller.name} through the link proxy: "
@@ -45,13 +45,13 @@ class ColdStart(Question):
         ]
 
 
-def _outages(subject: Subject, caller: Target) -> Iterator[Asking]:
-    """Yields the ways that hit the very first call of a new process."""
+def _possible_outages(subject: Subject, caller: Target) -> Iterator[Asking]:
+    """Yields the faults that keep the dependency from the very first call of a new process."""
     service = subject.service
     links = [node.upstream for node in service.nodes]
     if not any(links) and all(map(node_supervision.can_refuse_first_call, caller.nodes)):
         yield Asking("partition", {**subject.calls, "answer": "reset"}, 0, LONGEST_OUTAGE)
-    own = Asking(*stopping(service), 3, LONGEST_OUTAGE, service=service.name)
+    own = Asking(*fault_to_stop_all(service), 3, LONGEST_OUTAGE, service=service.name)
     if all(links):
         yield own._replace(kind="reset", parameters={"nodes": "all"}, usual=0)
     if _may_swap_addresses(service, caller):
@@ -59,13 +59,15 @@ def _outages(subject: Subject, caller: Target) -> Iterator[Asking]:
     # A cluster whose nodes were all stopped may not form again by itself.
     if shape_of(service) != CLUSTER and all(node.control for node in service.nodes):
         if all(node.control in PROCESSES for node in service.nodes):  # a supervisor would undo `stop`
-            signal = kinds.of(service.kind).shutdown_signal.name
+            signal = kinds.facts_of(service.kind).shutdown_signal.name
             yield own._replace(kind="kill", parameters={"nodes": "all", "signal": signal, "keep_down": True})
         yield own
 
 
 def _may_swap_addresses(*services: Target) -> bool:
-    """Docker gives a starting container the address of a stopped one. Only selectors and published ports follow that."""
+    """Returns whether a restart may confuse these containers. Docker gives a starting one the address of a stopped one,
+    and only selectors and published ports follow that.
+    """
     containers = [[node for node in service.nodes if node.control == "docker"] for service in services]
     return all(containers) and any(
         not service.selector and not node.portless and not calls_in_kernel.is_loopback(node.own_endpoint[0])

@@ -2,7 +2,7 @@ import math
 
 from engine import kinds
 from engine.assessment.questions import LEAST, Asking, Question, Scenario, Subject, Trait
-from engine.experiment.reader import shown
+from engine.experiment.reader import format_duration
 from engine.experiment.until import Until
 
 MIN_DELAY, MAX_DELAY = 0.5, 2.0  # seconds each way
@@ -24,18 +24,20 @@ class ConsumerKilled(Question):
     traits = Trait.INTERRUPTS_JOBS
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        """A slow dependency would not do: it still performs the call of a dead process."""
+        """Slows the broker, resets the dependency's calls, and kills the consumer. A slow dependency would not do, since
+        it still performs the call of a dead process.
+        """
         caller = subject.caller
-        if not (caller and subject.has_effects) or kinds.of(subject.service.kind).is_broker:
+        if not (caller and subject.has_effects) or kinds.facts_of(subject.service.kind).is_broker:
             return []
         # With other brokers, `node-killed` finds a worker busy after each start.
         called = (each for each in subject.services if each.name in caller.depends_on)
-        if not (broker := next((each for each in called if kinds.of(each.kind).redelivery), None)):
+        if not (broker := next((each for each in called if kinds.facts_of(each.kind).redelivery), None)):
             return []
         # The outage may stop new passes, so a slow broker keeps some jobs on their way.
         delay = min(MAX_DELAY, max(MIN_DELAY, round(1 / subject.timing.rate, 1)))
         filling, taking = max(LEAST, 2 * delay), math.ceil(WAYS * delay)
-        slow = {"nodes": "all", "to": broker.name, "delay": shown(delay)}
+        slow = {"nodes": "all", "to": broker.name, "delay": format_duration(delay)}
         return [
             [
                 Asking("latency", slow, filling, filling + taking + 2 * MARGIN, Until(filling)),

@@ -1,9 +1,9 @@
 import math
 
 from engine.assessment.questions import SPEAKS_HTTP, Asking, Question, Scenario, Subject, Trait
-from engine.assessment.questions.shared.effects import unchecked
+from engine.assessment.questions.shared.effects import missing_data_check
 from engine.errors import Refused
-from engine.experiment.reader import shown
+from engine.experiment.reader import format_duration
 from engine.target import WORKER, Target
 
 DELAY = "150ms"  # each way, which stays below usual timeouts
@@ -37,10 +37,10 @@ class Deploy(Question):
         service = subject.service
         if service.kind == WORKER:
             if not subject.has_effects:
-                raise unchecked(f"{service.name} loses jobs")
+                raise missing_data_check(f"{service.name} loses jobs")
         elif not _serves_users(subject) or subject.timing.rate == math.inf:
             return []
-        slowed = _to_slow(subject)
+        slowed = _dependencies_to_slow(subject)
         choices = dict.fromkeys([slowed, *((name,) for name in slowed), ()])
         if any(node.control == "kubernetes" for node in service.nodes):
             if subject.is_called_directly:
@@ -48,20 +48,24 @@ class Deploy(Question):
                     f"The journeys call the pods of {service.name} directly, but real users go through its Service.",
                     "Set its `entry` to the address of its Service.",
                 )
-            return [_rollout(names) for names in choices]
+            return [_plan_rollout(names) for names in choices]
         nodes = [node.name for node in service.nodes if node.control][:MAX_NODES] or ["one"]
-        return [[way for node in nodes for way in _restart(subject, node, names)] for names in choices]
+        return [
+            [way for node in nodes for way in _plan_node_restart(subject, node, names)] for names in choices
+        ]
 
 
 def _serves_users(subject: Subject) -> bool:
-    """Whether it is the entry service, or the nodes behind an entry service that only balances."""
+    """Returns whether the service is the entry service, or stands behind one that only balances."""
     service, entry = subject.service, (*subject.services, subject.service)[0]
     is_balanced = entry.depends_on == (service.name,) and len(service.nodes) > 1
     return service.kind == "http" and (service.name == entry.name or is_balanced)
 
 
-def _to_slow(subject: Subject) -> tuple[str, ...]:
-    """Never a worker's queue: jobs would be on their way to it, where no handler can finish them."""
+def _dependencies_to_slow(subject: Subject) -> tuple[str, ...]:
+    """Returns the dependencies to slow down, so that work is open at the restart. A worker's queue is left out, since no
+    handler can finish the jobs on their way from it.
+    """
     service = subject.service
 
     def suits(other: Target) -> bool:
@@ -71,24 +75,24 @@ def _to_slow(subject: Subject) -> tuple[str, ...]:
     return tuple(sorted(names, key=lambda name: name in service.optional)[:MAX_SLOWED])
 
 
-def _delays(nodes: list[str], slowed: tuple[str, ...], longest: float) -> list[Asking]:
+def _plan_delays(nodes: list[str], slowed: tuple[str, ...], longest: float) -> list[Asking]:
     return [
         Asking("latency", {"nodes": nodes, "to": name, "delay": DELAY}, 0, longest, during=i > 0)
         for i, name in enumerate(slowed)
     ]
 
 
-def _rollout(slowed: tuple[str, ...]) -> list[Asking]:
-    """The wait before it shows which requests fail because of the slowed calls alone."""
+def _plan_rollout(slowed: tuple[str, ...]) -> list[Asking]:
+    """Returns the delays and a rollout. A wait between them shows which requests fail from the delays alone."""
     timing = {"nodes": "one", "after": "2s" if slowed else "0s"}
     rollout = Asking("deploy", timing, ROLLOUT, LONGEST_ROLLOUT, during=bool(slowed))
-    return [*_delays(["all"], slowed, LONGEST_ROLLOUT), rollout]
+    return [*_plan_delays(["all"], slowed, LONGEST_ROLLOUT), rollout]
 
 
-def _restart(subject: Subject, node: str, slowed: tuple[str, ...]) -> list[Asking]:
-    delays = _delays([node], slowed, LONGEST)
+def _plan_node_restart(subject: Subject, node: str, slowed: tuple[str, ...]) -> list[Asking]:
+    delays = _plan_delays([node], slowed, LONGEST)
     pause = min(10, math.ceil(len(subject.service.nodes) / subject.timing.rate))  # between a node's passes
-    timing = {"after": "1.5s" if slowed else "0s", "wait": shown(min(10, 3 * pause))}
+    timing = {"after": "1.5s" if slowed else "0s", "wait": format_duration(min(10, 3 * pause))}
     if subject.service.kind == WORKER:
-        timing = {"backlog": shown(min(5, pause))}
+        timing = {"backlog": format_duration(min(5, pause))}
     return [*delays, Asking("deploy", {"nodes": [node], **timing}, 5, 5, during=bool(slowed))]

@@ -32,7 +32,9 @@ class DiskStall(ClusterQuestion):
     traits = Trait.STALLS_DISK | Trait.HITS_LEADER
 
     def faults(self, store: Store) -> list[Scenario]:
-        has_no_log = kinds.of(store.service.kind).in_memory and store.usage.volatile is not Volatile.NONE
+        has_no_log = (
+            kinds.facts_of(store.service.kind).in_memory and store.usage.volatile is not Volatile.NONE
+        )
         if store.is_single or not store.has_leader or has_no_log:
             return []
         if store.is_in_pods:
@@ -42,7 +44,7 @@ class DiskStall(ClusterQuestion):
             )
         store.refuse_without_failover()
         stall = store.until_writes_resume("disk-stall", {"nodes": "leader"}, is_silent=True)
-        notice = min(time_to_notice(store.service.kind, partial(_values, store)), MAX_WAIT)
+        notice = min(time_to_notice(store.service.kind, partial(_read_setting_values, store)), MAX_WAIT)
         longest = stall.longest + BUFFERED + notice
         return [[stall._replace(usual=stall.usual + notice, longest=longest)]]
 
@@ -57,6 +59,6 @@ def time_to_notice(kind: str, values: Callable[[str], Iterable[str]]) -> int:
     return 2 * max((int(value) if value.isdecimal() else USUAL_PERIOD for value in enabled), default=0)
 
 
-def _values(store: Store, setting: str) -> Iterable[str]:
+def _read_setting_values(store: Store, setting: str) -> Iterable[str]:
     found = node_settings.read({"": store.service}, READ_TIMEOUT) if store.leader_name else {}
     return found.get(("", setting), {}).values()

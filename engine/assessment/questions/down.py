@@ -3,7 +3,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from engine.assessment.questions import Asking, Question, Scenario, Subject, Trait
-from engine.assessment.questions.shared.node_faults import stopping
+from engine.assessment.questions.shared.node_faults import fault_to_stop_all
 from engine.drivers import control
 from engine.errors import EngineError
 from engine.experiment.templates.promises import CLUSTER, shape_of
@@ -32,14 +32,14 @@ class Down(Question):
         service, ways = subject.service, [("reset", subject.calls)]
         # A cluster whose nodes were all stopped may not form again by itself.
         if not subject.at_caller and shape_of(service) != CLUSTER:
-            ways.append(stopping(service))
+            ways.append(fault_to_stop_all(service))
         callers = (
             [subject.caller]
             if subject.caller
             else [s for s in subject.services if service.name in s.depends_on]
         )
-        least = max(map(_patience, callers), default=0.0)
-        faults = [_at_least(subject.timing.sampled(*way, 10, detected=True), least) for way in ways]
+        least = max(map(_liveness_seconds, callers), default=0.0)
+        faults = [_lengthen_to(subject.timing.sampled(*way, 10, detected=True), least) for way in ways]
         if subject.caller and subject.is_live and _may_be_restarted(subject.caller):
             faults = [
                 each._replace(until=each.until and replace(each.until, healthy=True)) for each in faults
@@ -53,7 +53,8 @@ def _may_be_restarted(caller: Target) -> bool:
     return False
 
 
-def _patience(caller: Target) -> float:
+def _liveness_seconds(caller: Target) -> float:
+    """Returns how long the caller's liveness probe takes to restart it, or 0 if there is none or it is too slow."""
     with suppress(EngineError):  # its step tells that the cluster does not answer
         for node in caller.nodes[:1]:
             probe = driver.liveness_probe(node) if (driver := control(node)) else {}
@@ -62,7 +63,7 @@ def _patience(caller: Target) -> float:
     return 0.0
 
 
-def _at_least(fault: Asking, seconds: float) -> Asking:
+def _lengthen_to(fault: Asking, seconds: float) -> Asking:
     if not fault.until or seconds <= fault.until.seconds:
         return fault
     return fault._replace(

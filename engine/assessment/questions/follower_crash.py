@@ -20,4 +20,4 @@ class FollowerCrash(ClusterQuestion):
 
     def faults(self, store: Store) -> list[Scenario]:
         unknown = (place for place, kind in enumerate(store.followers, 1) if kind is FollowerKind.UNKNOWN)
-        return followers.crashes(store, *sorted({1, *unknown})) if store.has_leader else []
+        return followers.plan_follower_crashes(store, *sorted({1, *unknown})) if store.has_leader else []

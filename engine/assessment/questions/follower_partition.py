@@ -1,4 +1,4 @@
-from engine.assessment.cluster.network import FIRST_FOLLOWER, NetworkQuestion, past_timeout
+from engine.assessment.cluster.network import FIRST_FOLLOWER, NetworkQuestion, plan_fault_past_timeout
 from engine.assessment.cluster.question import Store
 from engine.assessment.questions import Scenario, Trait
 
@@ -19,4 +19,4 @@ class FollowerPartition(NetworkQuestion):
     def faults(self, store: Store) -> list[Scenario]:
         if not store.has_leader:
             return []
-        return past_timeout(store, "partition", {"nodes": FIRST_FOLLOWER, "between": "peers"})
+        return plan_fault_past_timeout(store, "partition", {"nodes": FIRST_FOLLOWER, "between": "peers"})

@@ -17,7 +17,7 @@ class HalfOpen(Question):
     traits = Trait.WAITS | Trait.BREAKS_CONNECTIONS | Trait.SILENCES_OPEN
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        if kinds.of(subject.service.kind).has_heartbeats:
+        if kinds.facts_of(subject.service.kind).has_heartbeats:
             return []
         if not subject.at_caller:
             raise Refused("Testing for dead connections needs a fault that is injected on the caller's side.")

@@ -1,7 +1,7 @@
 from dataclasses import replace
 
 from engine.assessment.questions import Question, Scenario, Subject, Trait
-from engine.experiment.reader import shown
+from engine.experiment.reader import format_duration
 
 IDLE = 2.5  # seconds: HikariCP checks a connection after 0.5 s without use, pgx after 1 s, Active Record after 2 s
 PASSES = 15  # to reach each worker's pool
@@ -20,7 +20,7 @@ class IdleReset(Question):
     needs_time = False
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        parameters = {**subject.calls, "idle": shown(IDLE), "may_miss": True}
+        parameters = {**subject.calls, "idle": format_duration(IDLE), "may_miss": True}
         way = subject.timing.sampled("disconnect", parameters, PASSES)
         until = way.until and replace(way.until, steady=True)
         return [[way._replace(usual=way.usual + IDLE, longest=way.longest + IDLE, until=until)]]

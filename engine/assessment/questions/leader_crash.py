@@ -1,6 +1,6 @@
 from engine.assessment.cluster.question import ClusterQuestion, Store, ways_to_kill
 from engine.assessment.questions import FAILOVER, Scenario, Subject, Trait
-from engine.assessment.questions.shared.node_faults import kills
+from engine.assessment.questions.shared.node_faults import plan_node_kills
 from engine.experiment.templates.promises import CLUSTER
 from engine.experiment.until import Until
 
@@ -31,4 +31,4 @@ class LeaderCrash(ClusterQuestion):
         if subject.shape != CLUSTER:
             return []
         usual = max(10, min(subject.failover, FAILOVER))
-        return kills(subject, "leader", usual, Until(steady=True, new_leader=True))
+        return plan_node_kills(subject, "leader", usual, Until(steady=True, new_leader=True))

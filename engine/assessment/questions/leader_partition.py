@@ -3,7 +3,7 @@ import math
 from engine.assessment.cluster.question import NETWORK, ClusterQuestion, Store
 from engine.assessment.questions import LEAST, MIN_PASSES, Asking, Scenario, Subject, Trait
 from engine.assessment.questions.leader_crash import LeaderCrash
-from engine.assessment.questions.shared.effects import unchecked
+from engine.assessment.questions.shared.effects import missing_data_check
 from engine.experiment.until import Until
 
 MARGIN = 15  # seconds for the first blocked packet, and for the injection of the kill
@@ -37,7 +37,7 @@ class LeaderPartition(ClusterQuestion):
         """Under an application, as `leader-cut-off`, a kill forces the failover that reveals lost writes."""
         kills = [kill._replace(during=True) for (kill,) in LeaderCrash().scenarios(subject)]
         if kills and not subject.has_effects:
-            raise unchecked(f"{subject.service.name} loses writes")
+            raise missing_data_check(f"{subject.service.name} loses writes")
         # The kill waits for a time and not for passes, since a sound store answers no write meanwhile.
         alone = max(LEAST, math.ceil(MIN_PASSES / subject.timing.rate))
         cut = {"nodes": "leader", "between": "peers", "coordinator": "keep"}

@@ -1,4 +1,4 @@
-from engine.assessment.cluster.network import NetworkQuestion, past_timeout
+from engine.assessment.cluster.network import NetworkQuestion, plan_fault_past_timeout
 from engine.assessment.cluster.question import Store
 from engine.assessment.questions import Scenario
 
@@ -23,4 +23,4 @@ class LeaderSlow(NetworkQuestion):
             return []
         delay = min(SHARE * store.detection, MAX_DELAY) if store.detection else IF_UNKNOWN
         slow = {"nodes": store.leader, "between": "peers", "direction": "from-node"}
-        return past_timeout(store, "latency", slow | {"delay": f"{round(delay * 1000)}ms"})
+        return plan_fault_past_timeout(store, "latency", slow | {"delay": f"{round(delay * 1000)}ms"})

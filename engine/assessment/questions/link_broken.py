@@ -1,4 +1,4 @@
-from engine.assessment.cluster.network import FIRST_FOLLOWER, NetworkQuestion, past_timeout
+from engine.assessment.cluster.network import FIRST_FOLLOWER, NetworkQuestion, plan_fault_past_timeout
 from engine.assessment.cluster.question import Store
 from engine.assessment.questions import Scenario
 
@@ -25,4 +25,4 @@ class LinkBroken(NetworkQuestion):
             if store.has_leader
             else sorted(names, key=lambda name: name != store.first_node)[:2]
         )
-        return past_timeout(store, "partition", {"links": [" <-> ".join(ends)]})
+        return plan_fault_past_timeout(store, "partition", {"links": [" <-> ".join(ends)]})

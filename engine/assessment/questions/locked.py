@@ -27,7 +27,7 @@ class Locked(Question):
         service = subject.service
         if subject.is_optional or not stores.is_written(subject) or stores.is_replica(subject):
             return []
-        parameters: Json = {"nodes": stores.writer(service)}
+        parameters: Json = {"nodes": stores.writer_selector(service)}
         if not why_not_supported(service.nodes[0], Sessions):  # it speaks SQL
             tables = (
                 (each, found[1]) for each in stores.effects_in(subject) if (found := _TABLE.search(each.sql))

@@ -1,5 +1,5 @@
 from engine.assessment.questions import Question, Scenario, Subject, Trait, lost_responses
-from engine.assessment.questions.shared.effects import unchecked
+from engine.assessment.questions.shared.effects import missing_data_check
 
 LONGEST_LOSS = 60.0  # seconds, for slow journeys
 
@@ -20,7 +20,7 @@ class LostResponse(Question):
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
         if not subject.has_effects:
-            raise unchecked("a request is processed twice")
+            raise missing_data_check("a request is processed twice")
         share, passes = lost_responses(subject.service.kind)
         passes = int(min(passes, LONGEST_LOSS * subject.timing.rate))
         parameters = {**subject.calls, "share": share, "reset": True}

@@ -31,7 +31,11 @@ class Moved(Question):
         if not caller:
             raise Refused("A change of address can only be injected on the caller's side.")
         # A container gets a new address whatever the TTL of its name says.
-        ttl = max(map(_ttl, names), default=0) if subject.is_live and not is_in_containers(service) else 0
+        ttl = (
+            max(map(_look_up_ttl, names), default=0)
+            if subject.is_live and not is_in_containers(service)
+            else 0
+        )
         if ttl > MAX_TTL:
             raise Refused(
                 f"{caller.name} may keep the address of {service.name} for its TTL of {ttl} s, which is too long to test."
@@ -43,7 +47,7 @@ class Moved(Question):
         return [[Asking("move-address", subject.calls, 3.0, longest, until)]]
 
 
-def _ttl(name: str) -> int:
+def _look_up_ttl(name: str) -> int:
     import dns.exception
     import dns.resolver
 

@@ -1,6 +1,6 @@
 from engine.assessment.questions import LEAST, Asking, Question, Scenario, Subject, Trait
-from engine.assessment.questions.shared.effects import unchecked
-from engine.assessment.questions.shared.node_faults import kills
+from engine.assessment.questions.shared.effects import missing_data_check
+from engine.assessment.questions.shared.node_faults import plan_node_kills
 from engine.experiment.templates.promises import CLUSTER, SINGLE
 from engine.experiment.until import Until
 from engine.target import WORKER
@@ -24,9 +24,11 @@ class NodeKilled(Question):
         service, shape = subject.service, subject.shape
         if service.kind == WORKER:
             if not subject.has_effects:
-                raise unchecked(f"{service.name} loses jobs")
+                raise missing_data_check(f"{service.name} loses jobs")
             # A crash must hit a job in progress. Jobs pile up while the worker is down, so it is busy after each start.
             return [[Asking("kill", {"nodes": "one"}, 10, 10, pulse="2s on, 2s off")]]
         if shape == SINGLE:
             return [[subject.timing.sampled("kill", {"nodes": "one"}, 10, detected=True)]]
-        return kills(subject, "follower:1" if shape == CLUSTER else "one", 3, Until(LEAST, steady=True))
+        return plan_node_kills(
+            subject, "follower:1" if shape == CLUSTER else "one", 3, Until(LEAST, steady=True)
+        )

@@ -4,7 +4,7 @@ from engine.assessment.questions import Asking, Question, Scenario, Subject, Tra
 from engine.assessment.questions.shared import stores
 from engine.drivers import why_not_supported
 from engine.errors import Refused
-from engine.experiment.reader import shown
+from engine.experiment.reader import format_duration
 from engine.experiment.until import Until
 from engine.target.capabilities import Sessions
 
@@ -37,9 +37,9 @@ class ReadOnly(Question):
         usual = lasts + math.ceil(passes / rate)
         timing = usual, usual + PATIENCE, Until(usual, good_passes=passes)
         in_proxy = Asking(
-            "refuse-writes", {**subject.calls, "lasts": shown(lasts), "may_miss": True}, *timing
+            "refuse-writes", {**subject.calls, "lasts": format_duration(lasts), "may_miss": True}, *timing
         )
-        parameters = {"nodes": stores.writer(service), "lasts": shown(lasts)}
+        parameters = {"nodes": stores.writer_selector(service), "lasts": format_duration(lasts)}
         if database := next((each.database for each in stores.effects_in(subject) if each.database), ""):
             parameters["database"] = database
         in_store = Asking("read-only", parameters, *timing, service=service.name)

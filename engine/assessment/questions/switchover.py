@@ -34,7 +34,7 @@ class Switchover(ClusterQuestion):
 
     def faults(self, store: Store) -> list[Scenario]:
         if store.failover_command:
-            parameters = failover_command.parameters(store.failover_command)
+            parameters = failover_command.parse_fault_parameters(store.failover_command)
             if not (store.is_single or store.has_leader):
                 parameters["nodes"] = "one"
             until = Until(new_leader=True, writes=WRITES)
@@ -43,7 +43,7 @@ class Switchover(ClusterQuestion):
         can_transfer = (
             not store.is_single
             and store.has_leader
-            and not faults.named(TRANSFER).why_not_available(service.nodes[0])
+            and not faults.find_fault_class(TRANSFER).why_not_available(service.nodes[0])
         )
         if not any(node.control for node in service.nodes):  # it may be another party's to switch over
             _refuse_without_driver(service, can_transfer=can_transfer)
@@ -54,7 +54,7 @@ class Switchover(ClusterQuestion):
         return [[store.until_writes_resume(TRANSFER, {"nodes": "leader"})._replace(usual=USUAL_TRANSFER)]]
 
     def plan_failover(self, store: Store) -> Asking:
-        """The preflight of the experiment says why a transfer is impossible, so this refuses none."""
+        """Returns the failover command or a leader transfer. It refuses none, since the preflight will say why."""
         if store.failover_command:
             return super().plan_failover(store)
         # The manager waits for no restart, as it may after a crash.
@@ -63,7 +63,7 @@ class Switchover(ClusterQuestion):
 
 def _refuse_without_driver(service: Target, *, can_transfer: bool) -> None:
     remedies = ["Choose a driver for its nodes."] if can_transfer else []
-    remedies += [IF_MANAGED] if failover_command.suits(service) else []
+    remedies += [IF_MANAGED] if failover_command.can_identify_server(service) else []
     if remedies:
         raise Refused(
             f"{service.name} has no driver.", " ".join(remedies), fix=Fix("driver") if can_transfer else None
@@ -71,10 +71,10 @@ def _refuse_without_driver(service: Target, *, can_transfer: bool) -> None:
 
 
 def _refuse_impossible(store: Store) -> None:
-    """A capture changes nothing, and shows whether the login and the manager allow a switchover."""
+    """Raises if the login or the manager allows no switchover. It only captures state, and changes nothing."""
     if store.leader_name:
-        fault, leader = faults.named(TRANSFER)(), store.service.node(store.leader_name)
+        fault, leader = faults.find_fault_class(TRANSFER)(), store.service.node(store.leader_name)
         with suppress(Unreachable):  # it may answer by the time of its step
             fault.capture_among(
-                driver_for(leader, fault.needs)[1], leader, faults.others(store.service, [leader.name])
+                driver_for(leader, fault.needs)[1], leader, faults.other_nodes(store.service, [leader.name])
             )

@@ -1,10 +1,10 @@
 from engine.assessment.questions import RETRY_AFTER, SPEAKS_HTTP, Question, Scenario, Subject, Trait
 from engine.errors import Refused
-from engine.experiment.reader import shown
+from engine.experiment.reader import format_duration
 from engine.formats.json_object import Json
 
 REJECTIONS: dict[str, Json] = {
-    "http": {"status": 429, "retry_after": shown(RETRY_AFTER)},
+    "http": {"status": 429, "retry_after": format_duration(RETRY_AFTER)},
     "grpc": {"code": "RESOURCE_EXHAUSTED"},
 }
 

@@ -17,10 +17,10 @@ class TippingPoint(Search):
     traits = Trait.RAISES_LOAD
 
     def steps(self, planned: Sequence[Step], journeys: Sequence[Journey], options: Options) -> Sequence[Step]:
-        return tipping.steps(planned, journeys) if options.tipping_point else ()
+        return tipping.plan_load_steps(planned, journeys) if options.tipping_point else ()
 
     def next_step(self, plan: Plan, tries: Sequence[Try]) -> Step | None:
         return tipping.next_step(plan, tries)
 
     def not_tested(self, plan: Plan, tries: Sequence[Try]) -> Iterable[NotTested]:
-        return tipping.not_tested(plan, tries)
+        return tipping.untested_loads(plan, tries)

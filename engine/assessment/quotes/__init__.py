@@ -5,10 +5,10 @@ Where the text can't tell, nothing is quoted.
 """
 
 from engine.assessment.quotes.choice import (
-    fatal,
+    best_quote_of_run,
+    keep_quotable,
+    keep_quotable_fatal,
     most_frequent_first,
-    of_run,
-    quotable,
     says_breaker_opened,
     shorten_quote,
 )
@@ -16,10 +16,10 @@ from engine.assessment.quotes.subject import Subject
 
 __all__ = [
     "Subject",
-    "fatal",
+    "best_quote_of_run",
+    "keep_quotable",
+    "keep_quotable_fatal",
     "most_frequent_first",
-    "of_run",
-    "quotable",
     "says_breaker_opened",
     "shorten_quote",
 ]

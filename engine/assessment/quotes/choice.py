@@ -8,7 +8,7 @@ from engine.assessment.finding_evidence import logged_errors
 from engine.assessment.finding_evidence.logged_errors import Source
 from engine.assessment.plan_parts import Plan
 from engine.assessment.quotes import words
-from engine.assessment.quotes.errors import Error, errors
+from engine.assessment.quotes.errors import Error, errors_in_entry
 from engine.assessment.quotes.subject import Names, Subject
 from engine.formats import text
 from engine.formats.json_object import Json
@@ -18,22 +18,29 @@ MAX_QUOTE = 160  # characters
 LEAD = 60  # characters before the failure, where a line is too long to be quoted from its start
 
 
-def quotable(logs: Iterable[Source], subject: Subject) -> list[Source]:
-    """Keeps their order. One without a `quote` only shows where a call waited."""
-    return [quoted for log in logs if (quoted := _quoted(log, subject))]
+def keep_quotable(logs: Iterable[Source], subject: Subject) -> list[Source]:
+    """Returns the entries that may be quoted, in order. One without a `quote` only shows where a call waited."""
+    return [quoted for log in logs if (quoted := _quote_failure(log, subject))]
 
 
-def fatal(logs: Iterable[Source], subject: Subject) -> list[Source]:
-    """For errors that ended a process or a thread. The application's own error, such as a TypeError, may do that."""
-    return [quoted for log in logs if (quoted := _uncaught(log, subject) or _quoted(log, subject))]
+def keep_quotable_fatal(logs: Iterable[Source], subject: Subject) -> list[Source]:
+    """Returns the entries to quote for an ended process or thread. Own errors such as a TypeError count too."""
+    return [
+        quoted
+        for log in logs
+        if (quoted := _quote_uncaught_error(log, subject) or _quote_failure(log, subject))
+    ]
 
 
 def says_breaker_opened(log: Source) -> bool:
     return bool(words.BREAKER.search(log.quote))
 
 
-def of_run(result: Result, rows: Iterable[Json], plan: Plan, waits: Sequence[str]) -> Source | None:
-    """Returns the best of any service: with a location, of the service nearest to the fault, and then the most frequent.
+def best_quote_of_run(
+    result: Result, rows: Iterable[Json], plan: Plan, waits: Sequence[str]
+) -> Source | None:
+    """Returns the run's best log entry to quote: with a location, nearest to the fault, and then the most frequent.
+    `waits` are the ids of the faults that only keep calls waiting.
 
     `waits` are the ids of the faults that only keep calls waiting.
     """
@@ -41,18 +48,18 @@ def of_run(result: Result, rows: Iterable[Json], plan: Plan, waits: Sequence[str
     for row in rows:
         if not (row.get("new") and row.get("text")):
             continue
-        log, service = logged_errors.source("log", row), row["service"]
+        log, service = logged_errors.parse_source("log", row), row["service"]
         for fault in _faults_at(row, result):
             hit = fault.service or result.target
             dependency = next((calls.to for calls in result.calls if calls.fault == fault.id), hit)
             way = paths.path(plan, service, hit)
             called = {dependency, hit} - {service} or {service}
             subject = Subject.of(plan, service, *called, is_wait=fault.id in waits)
-            quoted = _quoted(log, subject, needs_name=way is None)
+            quoted = _quote_failure(log, subject, needs_name=way is None)
             if quoted and quoted.quote:
                 distance = len(plan.services) if way is None or service == dependency else len(way)
                 found.append((quoted, distance))
-    counts = _counts(log for log, _ in found)
+    counts = _count_by_quote(log for log, _ in found)
 
     def rank(log: Source, distance: int) -> tuple[bool, int, int, float]:
         return not log.location, distance, -counts[log.quote], log.row["at"]
@@ -61,13 +68,13 @@ def of_run(result: Result, rows: Iterable[Json], plan: Plan, waits: Sequence[str
 
 
 def most_frequent_first(logs: Sequence[Source]) -> list[Source]:
-    """Tracebacks still come first, and errors before warnings."""
-    counts = _counts(logs)
+    """Sorts log entries: tracebacks first, then errors before warnings, and then the most frequent."""
+    counts = _count_by_quote(logs)
     return sorted(logs, key=lambda log: (not log.trace, log.row["level"] != "error", -counts[log.quote]))
 
 
-def _counts(logs: Iterable[Source]) -> Counter[str]:
-    """By quote. One message has a row for each node and fault, and for each path that it names."""
+def _count_by_quote(logs: Iterable[Source]) -> Counter[str]:
+    """Adds up each quote's counts, since a message has a row for each node, fault and path that it names."""
     counts: Counter[str] = Counter()
     for log in logs:
         counts[log.quote] += log.row["count"]
@@ -81,7 +88,8 @@ def _faults_at(row: Json, result: Result) -> Iterator[Fault]:
             yield fault
 
 
-def _quoted(log: Source, subject: Subject, *, needs_name: bool = False) -> Source | None:
+def _quote_failure(log: Source, subject: Subject, *, needs_name: bool = False) -> Source | None:
+    """Returns the entry with a quote of its error about the dependency, or None if it has no such error."""
     if log.trace and log.trace.is_wait:  # of a slow log
         return log
     own = [
@@ -89,15 +97,15 @@ def _quoted(log: Source, subject: Subject, *, needs_name: bool = False) -> Sourc
     ]
     for error, names in own:
         if words.failure_at(error.line) is not None and (names is Names.IT or not needs_name):
-            return _with(log, error, subject)
+            return _attach_quote(log, error, subject)
     # The client of the dependency may fail in words of its own. A warning that only names it says too little.
     for error, names in own:
         if names is Names.IT and log.row["level"] == "error":
-            return _with(log, error, subject)
+            return _attach_quote(log, error, subject)
     return None
 
 
-def _uncaught(log: Source, subject: Subject) -> Source | None:
+def _quote_uncaught_error(log: Source, subject: Subject) -> Source | None:
     for error, _ in _own_errors(log, subject):
         if log.trace and error.line == log.trace.error:
             return log._replace(quote=shorten_quote(error.line))
@@ -105,10 +113,10 @@ def _uncaught(log: Source, subject: Subject) -> Source | None:
 
 
 def _own_errors(log: Source, subject: Subject) -> Iterator[tuple[Error, Names]]:
-    """Yields those that are neither about another dependency nor about a client that hung up."""
+    """Yields the entry's errors that are neither about another dependency nor about a client that hung up."""
     if not log.row.get("new") or (log.row["level"] == "info" and not log.trace):
         return
-    for error in errors(log):
+    for error in errors_in_entry(log):
         if words.is_hang_up(error.context, error.frames):
             continue
         names = subject.named_by(error)
@@ -116,8 +124,10 @@ def _own_errors(log: Source, subject: Subject) -> Iterator[tuple[Error, Names]]:
             yield error, names
 
 
-def _with(log: Source, error: Error, subject: Subject) -> Source | None:
-    """A wait is not explained by another error, such as the reset with which the fault ends. Its frames still count."""
+def _attach_quote(log: Source, error: Error, subject: Subject) -> Source | None:
+    """Returns the entry with this error as its quote. A wait is not explained by another error, such as the reset that
+    ends the fault, so only the frames count then.
+    """
     log = log._replace(trace=error.trace)
     if subject.is_wait and not words.says_wait(error.context):
         return log if log.location else None
@@ -126,7 +136,7 @@ def _with(log: Source, error: Error, subject: Subject) -> Source | None:
 
 def shorten_quote(line: str) -> str:
     """Times and ids may fill the start of a line, so the cut keeps the words of the failure."""
-    line = words.message(line)
+    line = words.strip_nginx_fields(line)
     at = words.failure_at(line) or 0
     if len(line) > MAX_QUOTE and at > MAX_QUOTE - LEAD:
         start = line.find(" ", at - LEAD, at) + 1 or at - LEAD

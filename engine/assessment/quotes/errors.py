@@ -26,17 +26,17 @@ class Error(NamedTuple):
 
     @property
     def frames(self) -> list[str]:
-        """Those inside the application's innermost call, innermost first."""
+        """Returns the library frames inside the application's innermost call, innermost first."""
         frames = self.trace.frames[:MAX_FRAMES] if self.trace else ()
         return [f"{each.file} {each.function}" for each in takewhile(lambda each: not each.is_own, frames)]
 
 
-def errors(log: Source) -> Iterator[Error]:
-    """Yields the outermost first. Scraps of tracebacks that threads wrote at the same time have none."""
+def errors_in_entry(log: Source) -> Iterator[Error]:
+    """Yields a log entry's errors, the outermost first. Mixed-up scraps of several tracebacks have none."""
     text, trace = log.row["text"], log.trace
     heading = text.partition("\n")[0].partition("\\n")[0]  # a line of JSON may hold a whole stack
     if trace and trace.language == "python":
-        found = list(_of_python(log, trace))
+        found = list(_python_error_chain(log, trace))
         found += [Error(heading, f"{heading}\n{each.line}", trace) for each in found[:1]]
     else:
         lines = [trace.error if trace else "", *_CAUSE.findall(text), heading]
@@ -45,8 +45,8 @@ def errors(log: Source) -> Iterator[Error]:
     return (each for each in found if each.line.strip() and not _FRAME.search(each.line))
 
 
-def _of_python(log: Source, whole: stack_traces.Trace) -> Iterator[Error]:
-    """Each earlier exception has the location that the traceback would have had without the later ones."""
+def _python_error_chain(log: Source, whole: stack_traces.Trace) -> Iterator[Error]:
+    """Yields each exception of a chained traceback, located as if the later ones had not happened."""
     text = log.row["text"]
     if whole.error:
         yield Error(whole.error, whole.error, whole)

@@ -35,14 +35,17 @@ class Subject:
 
     @classmethod
     def of(cls, plan: Plan, service: str, *dependencies: str, is_wait: bool = False) -> "Subject":
+        """Builds the subject from a service's dependencies and the services on the way to them."""
         between = (called for end in dependencies for _, called in paths.path(plan, service, end) or ())
         names = dict.fromkeys([*dependencies, *between])
         others = tuple(each for each in plan.services if each.name not in (service, *names))
         return cls(tuple(paths.service(plan, name) for name in names), others, is_wait)
 
     def named_by(self, error: Error) -> Names:
-        """A client or a product rules out all services of other kinds. Names decide among the rest."""
-        named = set(_kinds(error))
+        """Returns whether the error is about this dependency, another one, or none. A client or a product rules out all
+        services of other kinds, and names decide among the rest.
+        """
+        named = set(_kinds_named_in(error))
         pairs = [{name, kind.client_like} for name, kind in kinds.every() if kind.client_like]
         named = named.union(*(pair for pair in pairs if pair & named))
         is_its_kind = any(each.kind in named for each in self.concerned)
@@ -65,11 +68,11 @@ def _has_name(message: str, service: Service) -> bool:
     return bool(re.search(rf"(?<![a-z]){re.escape(stem)}{end}", message, re.IGNORECASE))
 
 
-def _kinds(error: Error) -> Iterator[str]:
-    """A product is more exact than a client, which may serve several."""
+def _kinds_named_in(error: Error) -> Iterator[str]:
+    """Yields the kinds of service that the error names: by product, or else by its client library."""
     frames = error.frames
     text = "\n".join([words.without_paths(error.context), *frames])
-    if products := [kind for kind, signs in _products() if signs.search(text)]:
+    if products := [kind for kind, signs in _product_patterns() if signs.search(text)]:
         yield from products
         return
     for library in libraries.libraries():
@@ -79,7 +82,7 @@ def _kinds(error: Error) -> Iterator[str]:
 
 
 @cache
-def _products() -> list[tuple[str, re.Pattern[str]]]:
+def _product_patterns() -> list[tuple[str, re.Pattern[str]]]:
     signs = {
         name: [
             *(

@@ -6,20 +6,20 @@ from engine.assessment.advice import lasting_errors
 from engine.assessment.rules.shared import pools
 
 
-def _any(pattern: str) -> re.Pattern[str]:
+def _compile_words(pattern: str) -> re.Pattern[str]:
     return re.compile(pattern, re.VERBOSE | re.IGNORECASE)
 
 
-BREAKER = _any(
+BREAKER = _compile_words(
     r"""\boffline\b | (circuit|breaker).{0,40}\b(open|opened|opening|tripped)\b | CircuitOpen | OpenCircuit
     | CallNotPermitted | \b(marked|marking)\b.{0,40}\b(down|dead|unhealthy)\b | \bis\ DOWN\b
     | no\ live\ upstreams | temporarily\ disabled"""
 )
-_WAIT = _any(
+_WAIT = _compile_words(
     r"""timed[ _]?out | time-?out(?!s?"?\ ?[=:]\ ?\d) | deadline[ _]?exceeded | execution\ expired
     | unreach | no\ route\ to\ host"""
 )
-_FAILED_CALL = _any(
+_FAILED_CALL = _compile_words(
     r"""refused | \breset\b | \bclosed\b | \bECONN | \bEPIPE\b | broken\ ?pipe | \bEOF | hang\ up | gone\ away | went\ away
     | disconnected | unavailable | not\ (available|connected) | shutting\ down | starting\ up | fetch\ failed
     | (connect(ion)?|socket|network|communications?|I/O)(\ link)?\ ?(error|exception|fail)
@@ -32,7 +32,7 @@ _FAILED_CALL = _any(
     | read[-\ ]?only | no\ space\ left | \bENOSPC\b"""
 )
 # These say that a request to the service failed, and not why.
-_OUTCOME = _any(
+_OUTCOME = _compile_words(
     r"""\ HTTP/[\d.]+"?\ \d{3}\b  # an access line
     | \b(Service\ Unavailable|Bad\ Gateway|Gateway\ Timeout|Too\ Many\ Requests):\ /  # Django
     | \bCompleted\ \d{3}\  # Rails
@@ -43,7 +43,7 @@ _BUG = re.compile(
     r"\b(Type|Attribute|Key|Index|Name|UnboundLocal|Reference|NoMethod)Error\b(?!: (fetch failed|terminated))"
     r"|NullPointerException|nil pointer dereference|Call to a member function|Undefined (array key|variable|index)"
 )
-_HANG_UP = _any(
+_HANG_UP = _compile_words(
     r"""context\ cancell?ed | (code\ =\ |StatusCode[.=]"?|\b1\ )Cancell?ed | \bCANCELLED: | CancelledError  # Go, gRPC, asyncio
     | (status\w*"?[=:\ ]+|"\ )499\b | client\ (prematurely\ )?closed\ (the\ )?(connection|request)  # nginx, Traefik
     | (sending|writing)\ (response\ )?to\ (the\ )?client | data\ (to|from)\ client | connection\ to\ client\ lost
@@ -53,11 +53,11 @@ _HANG_UP = _any(
     | request\ aborted | ERR_STREAM_PREMATURE_CLOSE | Puma::ConnectionError  # Node.js, Ruby"""
 )
 # Either end of the service may have these: its clients, or its dependencies.
-_LOST_PEER = _any(
+_LOST_PEER = _compile_words(
     r"""broken\ ?pipe | \bEPIPE\b | closing\ transport | ClosedChannel
     | \b(client|user)\ (has\ )?(disconnected|aborted|went\ away|gone\ away|hung\ up)"""
 )
-_NO_CONNECTION = _any(
+_NO_CONNECTION = _compile_words(
     r"""refused | \breset\b | broken\ ?pipe | \bEOF | unreach | disconnected | connection.{0,60}\b(lost|closed)\b
     | (could\ ?n[o']t|can\ ?not|unable\ to|fail\w*\ to)\ (re)?(connect|reach|dial)"""
 )
@@ -72,12 +72,12 @@ _AROUND_MESSAGE = re.compile(  # of nginx: the time, the process and the connect
 )
 
 
-def message(line: str) -> str:
+def strip_nginx_fields(line: str) -> str:
     return _AROUND_MESSAGE.sub("", line.strip())
 
 
 def without_paths(line: str) -> str:
-    """A request for `/cart/reset` names no service and no failure. Each character keeps its position."""
+    """Replaces URL paths with as many spaces, since `/cart/reset` names no service and no failure."""
     return _PATH.sub(lambda path: " " * len(path[0]), line)
 
 
@@ -86,7 +86,7 @@ def failure_at(line: str) -> int | None:
     plain = without_paths(line)
     if found := _WAIT.search(plain) or _FAILED_CALL.search(plain) or BREAKER.search(plain):
         return found.start()
-    return 0 if pools.says_exhausted(line) or lasting_errors.fix(line, "", "") else None
+    return 0 if pools.says_exhausted(line) or lasting_errors.fix_for_error(line, "", "") else None
 
 
 def says_wait(line: str) -> bool:
@@ -99,11 +99,12 @@ def says_no_connection(line: str) -> bool:
 
 
 def is_consequence(line: str) -> bool:
+    """Returns whether the line only reports a failed request, or a bug that follows from the first error."""
     return bool(_OUTCOME.search(line) or _BUG.search(line))
 
 
 def is_hang_up(message: str, frames: list[str]) -> bool:
-    """`frames` are those inside the application's innermost call, innermost first."""
+    """Returns whether the service's own client hung up, by the message or the innermost library `frames`."""
     return bool(_HANG_UP.search(message)) or any(map(_SERVER_SOCKET.search, frames[:RAISING]))
 
 

@@ -14,7 +14,7 @@ from engine.assessment.coverage.table import row_of
 from engine.assessment.diagnosis import key_suffixes
 from engine.assessment.plan_parts import ALL_CALLS, Case, NotTested, Trial
 from engine.assessment.questions import Trait, circumstance
-from engine.assessment.reports.reporting import concluded
+from engine.assessment.reports.reporting import add_verdict
 from engine.assessment.result import (
     CLEAR,
     DEFECT,
@@ -30,7 +30,7 @@ from engine.assessment.result import (
     Report,
 )
 from engine.assessment.signs.proof import clean_runs
-from engine.assessment.signs.sign import key
+from engine.assessment.signs.sign import finding_key
 from engine.errors import BadInput, Problem, shape, suggest
 from engine.formats import text
 from engine.judge.result_parts import traced_calls
@@ -47,23 +47,23 @@ class _Wrong(Exception):
     """With the place in the file, and what is wrong there."""
 
 
-def read(path: Path) -> Report:
-    """Raises BadInput."""
+def read_baseline(path: Path) -> Report:
+    """Reads the report in a baseline file. Raises BadInput."""
     try:
         with path.open("rb") as file:
-            return parse(file.read(MAX_SIZE + 1), str(path))
+            return parse_baseline(file.read(MAX_SIZE + 1), str(path))
     except OSError as error:
         raise _unreadable(str(path), text.uncapitalize(error.strerror or str(error))) from None
 
 
-def parse(data: bytes, name: str = "baseline") -> Report:
-    """Reads only what a comparison needs, so that people may trim the file. Raises BadInput."""
+def parse_baseline(data: bytes, name: str = "baseline") -> Report:
+    """Parses only what a comparison needs of a report, so that people may trim the file. Raises BadInput."""
     if len(data) > MAX_SIZE:
         raise _unreadable(name, f"it is larger than {MAX_SIZE >> 20} MiB")
     try:
         if not data.strip():
             raise _Wrong("it is empty")
-        return _report(json.loads(data))
+        return _parse_report(json.loads(data))
     except UnicodeError:
         raise _unreadable(name, "it is not UTF-8 or UTF-16 text") from None
     except json.JSONDecodeError as error:
@@ -78,24 +78,24 @@ def _unreadable(name: str, why: str) -> BadInput:
     return BadInput([Problem("", f"Can't read the baseline {name}: {why}. {REMEDY}")])
 
 
-def _report(document: Any) -> Report:
+def _parse_report(document: Any) -> Report:
     if not isinstance(document, dict) or "findings" not in document:
         raise _Wrong("it has no `findings`")
     report = Report(
-        _text(document, "entry", ""),
-        tuple(_finding(*entry) for entry in _entries(document, "findings", "")),
-        tuple(_cell(*entry) for entry in _entries(document, "matrix", "")),
-        calls=tuple(_call(*entry) for entry in _entries(document, "calls", "")),
+        _text_under(document, "entry", ""),
+        tuple(_parse_finding(*entry) for entry in _mappings_under(document, "findings", "")),
+        tuple(_parse_cell(*entry) for entry in _mappings_under(document, "matrix", "")),
+        calls=tuple(_parse_call(*entry) for entry in _mappings_under(document, "calls", "")),
     )
-    return replace(report, coverage_table=tuple(_coverage(document, report)))
+    return replace(report, coverage_table=tuple(_parse_coverage(document, report)))
 
 
-def _coverage(document: dict[str, Any], report: Report) -> Iterator[CoverageRow]:
-    """A file without the table, as earlier releases wrote it, has a result for each answer in its matrix."""
+def _parse_coverage(document: dict[str, Any], report: Report) -> Iterator[CoverageRow]:
+    """Yields the coverage rows. A file of an earlier release has none, so its matrix stands in for them."""
     yield from (single_calls.row_of(call, result) for call in report.calls for result in call.results)
-    for entry, place in _entries(document, "coverage_table", ""):
+    for entry, place in _mappings_under(document, "coverage_table", ""):
         names = ("service", "dependency", "question", "state", "run", "call")
-        service, dependency, question, state, run, call = (_text(entry, name, place) for name in names)
+        service, dependency, question, state, run, call = (_text_under(entry, name, place) for name in names)
         if not call:
             yield CoverageRow(
                 service, dependency, question, state, run=run, blocks_pass=bool(entry.get("blocks_pass"))
@@ -106,9 +106,9 @@ def _coverage(document: dict[str, Any], report: Report) -> Iterator[CoverageRow]
             yield CoverageRow(service, cell.dependency, answer.question, CLEAR, cell.journey)
 
 
-def _call(entry: dict[str, Any], place: str) -> traced_calls.TracedCall:
+def _parse_call(entry: dict[str, Any], place: str) -> traced_calls.TracedCall:
     journey, service, dependency, call = (
-        _text(entry, name, place) for name in ("journey", "service", "dependency", "call")
+        _text_under(entry, name, place) for name in ("journey", "service", "dependency", "call")
     )
     number = entry.get("number")
     return traced_calls.TracedCall(
@@ -118,21 +118,22 @@ def _call(entry: dict[str, Any], place: str) -> traced_calls.TracedCall:
         dependency,
         call,
         number if isinstance(number, int) else 1,
-        results=tuple(_call_result(*each) for each in _entries(entry, "results", place)),
+        results=tuple(_parse_call_result(*each) for each in _mappings_under(entry, "results", place)),
     )
 
 
-def _call_result(entry: dict[str, Any], place: str) -> traced_calls.CallResult:
-    fault, result, level = (_text(entry, name, place) for name in ("fault", "result", "level"))
-    began, ended = (_seconds(entry.get(name)) for name in ("began", "ended"))
+def _parse_call_result(entry: dict[str, Any], place: str) -> traced_calls.CallResult:
+    fault, result, level = (_text_under(entry, name, place) for name in ("fault", "result", "level"))
+    began, ended = (_parse_seconds(entry.get(name)) for name in ("began", "ended"))
     return traced_calls.CallResult(fault, result, level, "", began=began, ended=ended)
 
 
-def _seconds(value: object) -> float:
+def _parse_seconds(value: object) -> float:
     return value if isinstance(value, float) and math.isfinite(value) else 0.0
 
 
-def _entries(parent: dict[str, Any], name: str, place: str) -> Iterator[tuple[dict[str, Any], str]]:
+def _mappings_under(parent: dict[str, Any], name: str, place: str) -> Iterator[tuple[dict[str, Any], str]]:
+    """Yields each mapping in the list under `name`, with its place for error messages."""
     entries = parent.get(name, [])
     if not isinstance(entries, list):
         raise _Wrong(f"`{place}{name}` is {shape(entries)}, not a list")
@@ -142,22 +143,22 @@ def _entries(parent: dict[str, Any], name: str, place: str) -> Iterator[tuple[di
         yield entry, f"{place}{name}.{i}."
 
 
-def _text(entry: dict[str, Any], name: str, place: str) -> str:
+def _text_under(entry: dict[str, Any], name: str, place: str) -> str:
     value = entry.get(name)
     if not isinstance(value, str | None):
         raise _Wrong(f"`{place}{name}` is {shape(value)}, not a text")
     return value or ""
 
 
-def _finding(entry: dict[str, Any], place: str) -> Finding:
+def _parse_finding(entry: dict[str, Any], place: str) -> Finding:
     names = ("kind", "service", "dependency", "journey", "text")
-    kind, service, dependency, journey, sentence = (_text(entry, name, place) for name in names)
+    kind, service, dependency, journey, sentence = (_text_under(entry, name, place) for name in names)
     if not plugins.NAME.fullmatch(kind):  # any other may come from a plug-in, or from a later version
         raise _Wrong(f"`{place}kind` is unknown ({suggest(kind, rules.REGISTRY.names())})")
     if not service and not dependency:
         raise _Wrong(f"`{place}service` is missing")
     covers = entry.get("covers")
-    call, shown_by = _text(entry, "call", place), entry.get("shown_by")
+    call, shown_by = _text_under(entry, "call", place), entry.get("shown_by")
     location, fix, severity = str(entry.get("location")), entry.get("fix"), entry.get("severity")
     return Finding(
         kind,
@@ -166,34 +167,36 @@ def _finding(entry: dict[str, Any], place: str) -> Finding:
         journey,
         sentence,
         run="",
-        key=key(kind, service, dependency, is_in_doubt=entry.get("class") == RISK and bool(call))
-        + key_suffixes.suffix(str(entry.get("key"))),
+        key=finding_key(kind, service, dependency, is_in_doubt=entry.get("class") == RISK and bool(call))
+        + key_suffixes.suffix_of_key(str(entry.get("key"))),
         call=call,
         shown_by=tuple(map(str, shown_by)) if isinstance(shown_by, list) else (),
-        step=_text(entry, "step", place),
-        question=_text(entry, "question", place),
+        step=_text_under(entry, "step", place),
+        question=_text_under(entry, "question", place),
         covers=tuple(map(str, covers)) if isinstance(covers, list) else (),
-        effect=_text(entry, "effect", place),
-        situation=None if entry.get("situation") is None else _text(entry, "situation", place),
+        effect=_text_under(entry, "effect", place),
+        situation=None if entry.get("situation") is None else _text_under(entry, "situation", place),
         fault_duration=_fault_duration(entry),
-        role=_text(entry, "role", place),
-        other_cases=tuple(_case(*each) for each in _entries(entry, "other_cases", place)),
-        trials=tuple(Trial("", each.get("is_shown") is True) for each, _ in _entries(entry, "trials", place)),
+        role=_text_under(entry, "role", place),
+        other_cases=tuple(_parse_case(*each) for each in _mappings_under(entry, "other_cases", place)),
+        trials=tuple(
+            Trial("", each.get("is_shown") is True) for each, _ in _mappings_under(entry, "trials", place)
+        ),
         class_=RISK if entry.get("class") == RISK else DEFECT,
         location=location if location.isprintable() and _LOCATION.fullmatch(location) else None,
         fix=fix if isinstance(fix, str) else "",
         severity=severity if isinstance(severity, str) else kinds.LOW,
         code=tuple(
-            CodeLine(each["line"], _text(each, "text", at))
-            for each, at in _entries(entry, "code", place)
+            CodeLine(each["line"], _text_under(each, "text", at))
+            for each, at in _mappings_under(entry, "code", place)
             if isinstance(each.get("line"), int)
         ),
     )
 
 
-def _case(entry: dict[str, Any], place: str) -> Case:
+def _parse_case(entry: dict[str, Any], place: str) -> Case:
     names = ("step", "question", "dependency", "journey", "effect", "role")
-    step, question, dependency, journey, effect, role = (_text(entry, name, place) for name in names)
+    step, question, dependency, journey, effect, role = (_text_under(entry, name, place) for name in names)
     return Case(step, question, dependency, journey, effect, _fault_duration(entry), role)
 
 
@@ -202,56 +205,56 @@ def _fault_duration(entry: dict[str, Any]) -> float:
     return duration if isinstance(duration, int | float) else 0.0
 
 
-def _cell(entry: dict[str, Any], place: str) -> Cell:
+def _parse_cell(entry: dict[str, Any], place: str) -> Cell:
     journey, service, dependency, impact = (
-        _text(entry, name, place) for name in ("journey", "service", "dependency", "impact")
+        _text_under(entry, name, place) for name in ("journey", "service", "dependency", "impact")
     )
     answers = tuple(
         Answer(
-            _text(answer, "question", at),
-            _text(answer, "impact", at),
+            _text_under(answer, "question", at),
+            _text_under(answer, "impact", at),
             None,
             None,
             None,
             "",
-            step=_text(answer, "step", at),
+            step=_text_under(answer, "step", at),
         )
-        for answer, at in _entries(entry, "answers", place)
+        for answer, at in _mappings_under(entry, "answers", place)
     )
     return Cell(journey, service, dependency, impact, answers=answers)
 
 
-def compared(report: Report, baseline: Report) -> Report:
-    """The report with each finding marked as new or not, and with a verdict that only new ones fail.
+def compare_with_baseline(report: Report, baseline: Report) -> Report:
+    """Returns the report with each finding marked as new or not, and a verdict that only new ones fail.
 
     A journey that has begun to fail without a dependency is a finding, too, even where that is a required one.
     """
     known = {name for finding in baseline.findings for name in (finding.key, *finding.covers)}
     for finding in baseline.findings:
         if kind := _old_formats.later_kind(finding.kind):
-            known.add(key(kind, finding.service, finding.dependency))
+            known.add(finding_key(kind, finding.service, finding.dependency))
     findings = {
         finding.key: replace(finding, new=not _is_among(finding, known)) for finding in report.findings
     }
     explained = {
         (f.service, f.dependency)
         for f in findings.values()
-        if f.new and rules.named(f.kind).category == rules.OUTAGE
+        if f.new and rules.get_rule(f.kind).category == rules.OUTAGE
     }
     for cell in report.matrix:
         old = baseline.cell(cell.journey, cell.service, cell.dependency)
         if old and (answer := _newly_failing(cell, old)) and (cell.service, cell.dependency) not in explained:
-            found = _newly_hard(report, cell, answer)
+            found = _new_hard_dependency(report, cell, answer)
             findings[found.key] = found
             explained.add((cell.service, cell.dependency))
     present = {name for f in (*findings.values(), *report.unconfirmed) for name in (f.key, *f.covers)}
     absent = [finding for finding in baseline.findings if not _is_among(finding, present)]
     fixed = [finding for finding in absent if _is_fixed(finding, report)]
-    gaps = [gap for finding in absent if finding not in fixed and (gap := _still_open(finding, report))]
+    gaps = [gap for finding in absent if finding not in fixed and (gap := _why_still_open(finding, report))]
     settled = {name for f in findings.values() for name in (f.key, *f.covers)} | {f.key for f in fixed}
     still_open = {f.key: replace(f, new=False) for f in baseline.findings if not _is_among(f, settled)}
     rows = [
-        *(_marked(row, findings.values()) for row in report.coverage_table),
+        *(_mark_row_as_found(row, findings.values()) for row in report.coverage_table),
         *(row_of(gap, UNKNOWN) for gap in gaps),
     ]
     report = replace(
@@ -265,15 +268,15 @@ def compared(report: Report, baseline: Report) -> Report:
     )
     shown = {finding.kind for finding in ranked}
     states = tuple(KindState(each.kind, FOUND) if each.kind in shown else each for each in report.kinds)
-    return concluded(replace(report, findings=tuple(ranked), kinds=states, fixed=tuple(fixed)))
+    return add_verdict(replace(report, findings=tuple(ranked), kinds=states, fixed=tuple(fixed)))
 
 
 def _is_fixed(finding: Finding, report: Report) -> bool:
-    return finding.is_closed_by(report.cleared) and clean_runs.rule_out_luck(finding, report.clean_runs)
+    return finding.is_closed_by(report.cleared) and clean_runs.is_luck_ruled_out(finding, report.clean_runs)
 
 
-def _marked(row: CoverageRow, findings: Iterable[Finding]) -> CoverageRow:
-    """A row that no rule objected to may have a finding now, because the baseline had a better result."""
+def _mark_row_as_found(row: CoverageRow, findings: Iterable[Finding]) -> CoverageRow:
+    """Turns a clear row into a found one if the comparison with the baseline has given it a finding."""
     keys = tuple(f.key for f in findings if (f.step, f.run, f.journey) == (row.step, row.run, row.journey))
     return replace(row, state=FOUND, findings=keys) if keys and row.state == CLEAR else row
 
@@ -282,11 +285,11 @@ def _is_among(finding: Finding, keys: set[str]) -> bool:
     return any(key_suffixes.may_be_same(finding.key, key) for key in keys)
 
 
-def _still_open(finding: Finding, report: Report) -> NotTested | None:
+def _why_still_open(finding: Finding, report: Report) -> NotTested | None:
     """Says why a finding of the baseline is neither found nor fixed. Returns None if its fault was not injected."""
     if finding.kind not in rules.REGISTRY:
         why, remedy = "this version has no such rule", "Install its plug-in, or upgrade chaosboard."
-    elif (proof := clean_runs.proof(finding, report.clean_runs)).situation and proof.passes:
+    elif (proof := clean_runs.build_proof(finding, report.clean_runs)).situation and proof.passes:
         why = f"it was {text.uncapitalize(proof.summary)}. {proof.reason.removesuffix('.')}"
         remedy = "To prove a fix, use --verify, which makes these runs."
     elif finding.step in report.tested:
@@ -302,6 +305,7 @@ def _still_open(finding: Finding, report: Report) -> NotTested | None:
 
 
 def _newly_failing(cell: Cell, old: Cell) -> Answer | None:
+    """Returns the answer in which the journey now fails without the dependency, but worked in the baseline."""
     before = {answer.question: answer.impact for answer in old.answers}
     for answer in reversed(cell.answers):
         was = before.get(answer.question, "") if before else old.impact
@@ -312,8 +316,8 @@ def _newly_failing(cell: Cell, old: Cell) -> Answer | None:
     return None
 
 
-def _newly_hard(report: Report, cell: Cell, answer: Answer) -> Finding:
-    kind, failed = rules.named(kinds.HARD_DEPENDENCY), 1 - (answer.availability or 0.0)
+def _new_hard_dependency(report: Report, cell: Cell, answer: Answer) -> Finding:
+    kind, failed = rules.get_rule(kinds.HARD_DEPENDENCY), 1 - (answer.availability or 0.0)
     when = circumstance(answer.question, cell.dependency)
     return Finding(
         kinds.HARD_DEPENDENCY,
@@ -322,7 +326,7 @@ def _newly_hard(report: Report, cell: Cell, answer: Answer) -> Finding:
         cell.journey,
         f"{text.share(failed)} of the requests of journey {cell.journey} failed {when}, but none failed in the baseline.",
         answer.run,
-        key=key(kinds.HARD_DEPENDENCY, cell.service, cell.dependency),
+        key=finding_key(kinds.HARD_DEPENDENCY, cell.service, cell.dependency),
         step=answer.step,
         fault=answer.fault,
         question=answer.question,

@@ -7,14 +7,20 @@ from dataclasses import replace
 from xml.etree import ElementTree as xml
 
 from engine.assessment import wording
-from engine.assessment._markup import autolink, one_line, plain, section, table, with_code
+from engine.assessment._markup import autolink, escape_around_code, escape_markdown, one_line, section, table
 from engine.assessment.cluster import words as store_words
 from engine.assessment.cluster.result import PASSED
 from engine.assessment.commands.sarif import sarif as sarif
-from engine.assessment.finding_evidence.excerpts import abridged, code_lines, fenced, heading, trace_link
+from engine.assessment.finding_evidence.excerpts import (
+    code_lines,
+    evidence_as_markdown,
+    heading,
+    shorten_excerpt,
+    trace_link,
+)
 from engine.assessment.plan_parts import EXPERIMENT, NotTested
 from engine.assessment.result import CLEAR, Cell, Finding, Report, ResultOfTest
-from engine.assessment.wording import place
+from engine.assessment.wording import format_place
 from engine.formats import text as words
 from engine.judge.result_parts.journey_result import UNTESTED
 from engine.records.verdict import Verdict
@@ -31,24 +37,24 @@ def as_json(report: Report) -> str:
     return json.dumps(report.to_dict(), indent=2) + "\n"
 
 
-def figures(cell: Cell) -> list[str]:
-    """What was measured of a cell, such as `read timeout 2.01 s`, `10 to 16 calls` and `recovery time 3.10 s`."""
-    return [*wording.of_data(cell), *wording.of_calls(cell), *wording.of_recovery(cell)]
+def cell_figures(cell: Cell) -> list[str]:
+    """Returns what was measured of a cell, such as `read timeout 2.01 s` and `10 to 16 calls`."""
+    return [*wording.data_figures(cell), *wording.call_figures(cell), *wording.recovery_figures(cell)]
 
 
-def _gaps(gaps: Sequence[NotTested]) -> list[tuple[str, str]]:
-    """Each place with its questions, and the reason with its remedy. Questions with one reason share a line."""
+def _group_gaps(gaps: Sequence[NotTested]) -> list[tuple[str, str]]:
+    """Returns each place with its questions, and the reason with its remedy. One reason makes one line."""
     questions: dict[tuple[str, str], list[str]] = {}
     for gap in gaps:
         why = f"{gap.reason.rstrip('.')}. {gap.remedy}".strip()
-        questions.setdefault((place(gap.service, gap.dependency), why), []).append(gap.question)
+        questions.setdefault((format_place(gap.service, gap.dependency), why), []).append(gap.question)
     return [
         (f"{where} ({', '.join(dict.fromkeys(own))})" if all(own) else where, why)
         for (where, why), own in questions.items()
     ]
 
 
-def _state(finding: Finding) -> str:
+def _severity_label(finding: Finding) -> str:
     return {True: "new, ", False: "known, ", None: ""}[finding.new] + finding.severity
 
 
@@ -60,14 +66,14 @@ def _fixed_title(report: Report) -> str:
     return "Fixed" if any(finding.resolution for finding in report.fixed) else "Fixed since the baseline"
 
 
-def _details(finding: Finding) -> list[str]:
+def _finding_details(finding: Finding) -> list[str]:
     marks = [f"Test IDs: {', '.join(finding.marks)}"] if finding.marks else []
     lines = [*_resolution(finding), *_explanation(finding), *code_lines(finding)]
     lines += [f"{finding.fix_label}: {finding.fix}", *marks]
     for excerpt in finding.evidence:
         lines += [
             f"{heading(excerpt)}:",
-            *(f"  | {line}" for line in abridged(excerpt.text, finding.location)),
+            *(f"  | {line}" for line in shorten_excerpt(excerpt.text, finding.location)),
         ]
         lines += [f"  Trace: {trace_link(excerpt)}"] if excerpt.trace_id else []
     check = [f"Verify a fix with: --verify {shlex.quote(finding.key)}"] if finding.step else []
@@ -80,13 +86,13 @@ def _explanation(finding: Finding) -> list[str]:
     )
 
 
-def _result_of(test: ResultOfTest, report: Report) -> str:
+def _result_label(test: ResultOfTest, report: Report) -> str:
     if test.run or test.verdict is not Verdict.UNKNOWN:
-        return words.shown(test.verdict)
+        return words.display_word(test.verdict)
     return "Skipped" if report.state in ("", *_ENDED) else "Planned"
 
 
-def _run_of(test: ResultOfTest) -> str:
+def _run_label(test: ResultOfTest) -> str:
     return test.link or (test.run and f"run {test.run}")
 
 
@@ -94,61 +100,72 @@ def _test_lines(report: Report) -> list[str]:
     """Returns one line for each test of a list."""
     if not report.is_list:
         return []
-    lines, width = ["Tests"], max((len(_result_of(test, report)) for test in report.tests), default=0)
+    lines, width = ["Tests"], max((len(_result_label(test, report)) for test in report.tests), default=0)
     for test in report.tests:
-        details = [] if test.verdict is Verdict.HELD else filter(None, [test.text, _run_of(test)])
-        lines.append(f"  {_result_of(test, report):<{width}}  {' · '.join([test.title, *details])}")
+        details = [] if test.verdict is Verdict.HELD else filter(None, [test.text, _run_label(test)])
+        lines.append(f"  {_result_label(test, report):<{width}}  {' · '.join([test.title, *details])}")
     return lines
 
 
 def text(report: Report) -> str:
-    """All of it, and then the verdict. The matrix is a list, since its cells are too wide for columns."""
-    lines = [*_test_lines(report), *store_words.lines(report.store), *_conditions(report)]
+    """Returns the whole report for a terminal. The matrix is a list, since its cells are too wide for columns."""
+    lines = [*_test_lines(report), *store_words.format_table(report.store), *_conditions(report)]
     lines += ["Matrix"] if report.matrix else []
     width = max(map(len, report.journeys), default=0)
     for service, dependency in report.columns:
-        lines.append(f"  {place(service, dependency)}")
+        lines.append(f"  {format_place(service, dependency)}")
         for cell in (c for c in report.matrix if (c.service, c.dependency) == (service, dependency)):
-            result = f"{wording.label(cell, report).text}: {', '.join(figures(cell))}".removesuffix(": ")
+            result = f"{wording.cell_label(cell, report).text}: {', '.join(cell_figures(cell))}".removesuffix(
+                ": "
+            )
             lines.append(f"    {cell.journey:<{width}}  {result}")
     for title, listed in (
         ("Calls", list(wording.call_lines(report.calls))),
-        ("Kinds of findings", [f"  {state}: {names}" for state, names in _kinds(report, reasons=False)]),
+        (
+            "Kinds of findings",
+            [f"  {state}: {names}" for state, names in _kinds_by_state(report, reasons=False)],
+        ),
         ("Not tested", list(wording.gap_lines(report.not_tested))),
         *_undecided_and_fixed(report),
-        ("Defects", [*_numbered(report.defects), *_missing_locations(report.defects)]),
+        ("Defects", [*_numbered_finding_lines(report.defects), *_missing_locations(report.defects)]),
     ):
         lines += [title, *listed] if listed else []
-    lines += [f"Risks: {_risks(report)}"] if report.risks else []
-    lines += _numbered([risk for risk in report.risks if report.fails_on(risk) or _is_in_table(risk, report)])
-    return _with_verdict(lines, report)
+    lines += [f"Risks: {_summarize_risks(report)}"] if report.risks else []
+    lines += _numbered_finding_lines(
+        [risk for risk in report.risks if report.fails_on(risk) or _is_in_table(risk, report)]
+    )
+    return _join_with_verdict(lines, report)
 
 
 def short_text(report: Report) -> str:
-    """What to fix and what is unknown, without the evidence, the matrix and the calls."""
+    """Returns what to fix and what is unknown, without the evidence, the matrix and the calls."""
     failing = list(filter(report.fails_on, report.findings))
-    worst = wording.habits([f for f in failing if not f.is_risk] or failing)[:MAX_EXPLAINED]
+    worst = wording.group_findings([f for f in failing if not f.is_risk] or failing)[:MAX_EXPLAINED]
     explained = [finding for habit in worst for finding in habit]
     is_told = report.defects or (report.store and report.store.has_checked_data)
     clear = () if is_told else [each for each in report.kinds if each.state == CLEAR or each.only_with]
-    lines = [*_test_lines(report), *store_words.lines(report.store), *_conditions(report)]
+    lines = [*_test_lines(report), *store_words.format_table(report.store), *_conditions(report)]
     lines += [
-        f"{state}: {names}" for state, names in _kinds(replace(report, kinds=tuple(clear)), reasons=False)
+        f"{state}: {names}"
+        for state, names in _kinds_by_state(replace(report, kinds=tuple(clear)), reasons=False)
     ]
     for title, listed in (
-        ("Not tested", list(wording.gap_lines(report.not_tested)) if report.store else _reasons(report)),
+        (
+            "Not tested",
+            list(wording.gap_lines(report.not_tested)) if report.store else _gap_reason_lines(report),
+        ),
         *_undecided_and_fixed(report),
-        ("Defects", [*_in_short(report.defects, explained), *_missing_locations(report.defects)]),
+        ("Defects", [*_short_finding_lines(report.defects, explained), *_missing_locations(report.defects)]),
     ):
         lines += [title, *listed] if listed else []
-    lines += [f"Risks: {_risks(report)}"] if report.risks else []
+    lines += [f"Risks: {_summarize_risks(report)}"] if report.risks else []
     risks = [risk for risk in report.risks if risk in explained or _is_in_table(risk, report)]
-    lines += _in_short(risks, risks)
-    return _with_verdict(lines, report)
+    lines += _short_finding_lines(risks, risks)
+    return _join_with_verdict(lines, report)
 
 
 def _is_in_table(risk: Finding, report: Report) -> bool:
-    """A row of a store's table says only `Risk`, so the finding is explained, like one that fails a build."""
+    """Returns whether a store's table shows the risk. Its row says only `Risk`, so the text must explain it."""
     return any(risk.key in row.findings for row in report.store.rows) if report.store else False
 
 
@@ -156,8 +173,8 @@ def _conditions(report: Report) -> list[str]:
     return [*filter(None, [report.pace]), *wording.budget_lines(report.budget)]
 
 
-def _with_verdict(lines: Sequence[str], report: Report) -> str:
-    """What is left behind stands just before the verdict, where a long report can't hide it."""
+def _join_with_verdict(lines: Sequence[str], report: Report) -> str:
+    """Joins the lines, what is left behind, and the verdict, so that a long report can't hide the last two."""
     left = [line for each in report.left_behind for line in (f"  {each.text}", f"    {each.remedy}")]
     verdict = words.verdict_line(report.verdict, report.headline)
     return "\n".join(map(one_line, [*lines, *([_CLEANUP, *left] if left else []), verdict])) + "\n"
@@ -166,14 +183,17 @@ def _with_verdict(lines: Sequence[str], report: Report) -> str:
 def _undecided_and_fixed(report: Report) -> list[tuple[str, list[str]]]:
     return [
         ("Seen once, not confirmed", [f"  {f.kind}: {f.text}" for f in report.unconfirmed]),
-        (_fixed_title(report), [f"  {f.kind}: {place(f.service, f.dependency)}" for f in report.fixed]),
+        (
+            _fixed_title(report),
+            [f"  {f.kind}: {format_place(f.service, f.dependency)}" for f in report.fixed],
+        ),
     ]
 
 
-def _reasons(report: Report) -> list[str]:
-    """One line for each reason. An incomplete assessment gets all, since any of them may hide a defect."""
+def _gap_reason_lines(report: Report) -> list[str]:
+    """Returns a line for each reason of a gap. An incomplete assessment gets all, since any may hide a defect."""
     lines = []
-    for group in wording.by_remedy(report.not_tested):
+    for group in wording.group_by_remedy(report.not_tested):
         first, *others = (_with_places(reason, ", ".join(places)) for reason, places in group.reasons.items())
         lines += [f"  {line}".rstrip() for line in (f"{first} {group.remedy}", *others)]
     more = len(lines) - MAX_REASONS if report.complete else 0
@@ -184,37 +204,37 @@ def _with_places(reason: str, places: str) -> str:
     return reason if reason.startswith(f"{places} ") else f"{places}: {reason}"
 
 
-def _in_short(findings: Sequence[Finding], explained: Sequence[Finding]) -> Iterator[str]:
-    for number, habit in enumerate(wording.habits(findings), 1):
-        finding, at = habit[0], _at(habit[0])
+def _short_finding_lines(findings: Sequence[Finding], explained: Sequence[Finding]) -> Iterator[str]:
+    for number, habit in enumerate(wording.group_findings(findings), 1):
+        finding, at = habit[0], _location_sentence(habit[0])
         if len(habit) > 1:
             yield _title(number, habit)
-            rows = (f"{each.text} {_at(each)}".rstrip() + _check(each) for each in habit)
+            rows = (f"{each.text} {_location_sentence(each)}".rstrip() + _verify_hint(each) for each in habit)
             fixes = {
                 each.library: f"{each.fix_label}: {each.fix}" for each in reversed(habit) if each in explained
             }
             yield from (f"     {line}" for line in (*rows, *reversed(fixes.values())))
         elif finding in explained:
-            yield _title(number, habit) + _check(finding)
+            yield _title(number, habit) + _verify_hint(finding)
             names_location = finding.location and finding.location in finding.cause
             cause = finding.cause if names_location else f"{finding.cause} {at}".strip()
             details = filter(None, [finding.text, cause, f"{finding.fix_label}: {finding.fix}"])
             yield from (f"     {line}" for line in details)
         else:
-            yield f"{number:>3}. {finding.kind} ({_state(finding)}): {finding.text} {at}".rstrip()
+            yield f"{number:>3}. {finding.kind} ({_severity_label(finding)}): {finding.text} {at}".rstrip()
 
 
-def _check(finding: Finding) -> str:
+def _verify_hint(finding: Finding) -> str:
     return f" · --verify {shlex.quote(finding.key)}" if finding.step else ""
 
 
-def _at(finding: Finding) -> str:
+def _location_sentence(finding: Finding) -> str:
     return f"At {finding.location}." if finding.location else ""
 
 
 def _missing_locations(defects: Sequence[Finding]) -> list[str]:
-    """Each reason once, with the numbers of its defects."""
-    numbered = enumerate(wording.habits(defects), 1)
+    """Returns a line for each reason why defects have no code location, with the numbers of those defects."""
+    numbered = enumerate(wording.group_findings(defects), 1)
     missing = dict.fromkeys(
         (str(number), f.missing) for number, habit in numbered for f in habit if f.missing
     )
@@ -222,8 +242,8 @@ def _missing_locations(defects: Sequence[Finding]) -> list[str]:
     return [f"  No location for {line}" for line in groups]
 
 
-def _kinds(report: Report, *, reasons: bool) -> list[tuple[str, str]]:
-    """Each state with its kinds. With `reasons`, those that were not tested have a row for each."""
+def _kinds_by_state(report: Report, *, reasons: bool) -> list[tuple[str, str]]:
+    """Returns each state with its kinds of findings. With `reasons`, untested kinds get a row for each reason."""
     names: dict[tuple[str, str], list[str]] = {}
     for each in report.kinds:
         state = f"{each.label} {each.scope}".strip()
@@ -231,112 +251,126 @@ def _kinds(report: Report, *, reasons: bool) -> list[tuple[str, str]]:
     return [(state, ", ".join(own) + (why and f". {why}.")) for (state, why), own in names.items()]
 
 
-def _risks(report: Report) -> str:
-    """`single-point (db, web), blind-health-check (web)`."""
+def _summarize_risks(report: Report) -> str:
+    """Returns a line such as `single-point (db, web), blind-health-check (web)`."""
     services: dict[str, list[str]] = {}
     for risk in report.risks:
         services.setdefault(risk.kind, []).append(f"{risk.service}: new" if risk.new else risk.service)
     return ", ".join(f"{kind} ({', '.join(names)})" for kind, names in services.items())
 
 
-def _numbered(findings: Sequence[Finding]) -> Iterator[str]:
-    for number, habit in enumerate(wording.habits(findings), 1):
+def _numbered_finding_lines(findings: Sequence[Finding]) -> Iterator[str]:
+    for number, habit in enumerate(wording.group_findings(findings), 1):
         yield _title(number, habit)
         for finding in habit:
-            shown = replace(finding, evidence=tuple(wording.distinct(finding.evidence)), missing="")
-            first, *details = _details(shown)
+            shown = replace(finding, evidence=tuple(wording.distinct_excerpts(finding.evidence)), missing="")
+            first, *details = _finding_details(shown)
             yield f"     {first}"
             yield from (f"{'':{5 if len(habit) == 1 else 7}}{line}" for line in details)
 
 
 def _title(number: int, habit: Sequence[Finding]) -> str:
-    return f"{number:>3}. {habit[0].kind} ({_state(habit[0])}): {_place_of(habit)}"
+    return f"{number:>3}. {habit[0].kind} ({_severity_label(habit[0])}): {_place_of(habit)}"
 
 
 def _place_of(habit: Sequence[Finding]) -> str:
-    return place(habit[0].service, habit[0].dependency if len(habit) == 1 else f"{len(habit):,} dependencies")
+    return format_place(
+        habit[0].service, habit[0].dependency if len(habit) == 1 else f"{len(habit):,} dependencies"
+    )
 
 
 def issue(finding: Finding, url: str = "") -> str:
-    """One finding as Markdown for an issue tracker. `url` is its page on a board."""
+    """Returns one finding as Markdown for an issue tracker. `url` is its page in the dashboard."""
     facts = {
         "Severity": f"{finding.severity} {finding.class_}",
-        "Location": finding.location and with_code(f"`{finding.location}`"),
-        "Journeys": plain(", ".join(finding.journeys)),
-        "Test IDs": plain(", ".join(finding.marks)),
-        "Run": plain(finding.run),
+        "Location": finding.location and escape_around_code(f"`{finding.location}`"),
+        "Journeys": escape_markdown(", ".join(finding.journeys)),
+        "Test IDs": escape_markdown(", ".join(finding.marks)),
+        "Run": escape_markdown(finding.run),
         "Details": url and autolink(url),
         "Run again": finding.step
         and not finding.experiment  # the command knows only the findings of assessments
-        and with_code(f"`chaosboard assess FILE_OR_SERVICE --verify {shlex.quote(finding.key)}`"),
+        and escape_around_code(f"`chaosboard assess FILE_OR_SERVICE --verify {shlex.quote(finding.key)}`"),
     }
     lines = [
-        f"## {plain(finding.title)}: {plain(place(finding.service, finding.dependency))}",
+        f"## {escape_markdown(finding.title)}: {escape_markdown(format_place(finding.service, finding.dependency))}",
         "",
-        " ".join(map(plain, _explanation(finding))),
+        " ".join(map(escape_markdown, _explanation(finding))),
         "",
-        f"**{plain(finding.fix_label)}:** {with_code(finding.fix)}",
+        f"**{escape_markdown(finding.fix_label)}:** {escape_around_code(finding.fix)}",
         "",
         *(f"- {name}: {value}" for name, value in facts.items() if value),
-        *section("Evidence", list(fenced(finding))),
+        *section("Evidence", list(evidence_as_markdown(finding))),
     ]
     return "\n".join(lines) + "\n"
 
 
-def _findings(findings: Sequence[Finding]) -> list[str]:
+def _findings_table(findings: Sequence[Finding]) -> list[str]:
     rows = [
         [
-            words.capitalize(_state(habit[0])),
+            words.capitalize(_severity_label(habit[0])),
             f"`{habit[0].kind}`",
-            plain(_place_of(habit)),
+            escape_markdown(_place_of(habit)),
             "<br>".join(line for f in habit for line in _measurement(f) if line),
             "<br>".join(reversed({f.library: _fix(f) for f in reversed(habit)}.values())),
         ]
-        for habit in wording.habits(findings)
+        for habit in wording.group_findings(findings)
     ]
     return table(["Severity", "Kind", "Service", "Measurement", "Usual fix"], rows)
 
 
 def _measurement(finding: Finding) -> list[str]:
-    """The location is code, so that it can be copied."""
-    at = with_code(f"At `{finding.location}`.") if finding.location else ""
-    resolution = (f"**{plain(line)}**" for line in _resolution(finding))
-    return [plain(finding.text), plain(finding.cause), at, *resolution]
+    """Returns the Markdown lines of a finding's measurement. The location is code, so that it can be copied."""
+    at = escape_around_code(f"At `{finding.location}`.") if finding.location else ""
+    resolution = (f"**{escape_markdown(line)}**" for line in _resolution(finding))
+    return [escape_markdown(finding.text), escape_markdown(finding.cause), at, *resolution]
 
 
 def _fix(finding: Finding) -> str:
-    return with_code(f"{finding.library}: {finding.fix}") if finding.library else plain(finding.fix)
+    return (
+        escape_around_code(f"{finding.library}: {finding.fix}")
+        if finding.library
+        else escape_markdown(finding.fix)
+    )
 
 
 def markdown(report: Report) -> str:
-    """The findings come first, so that a report that is too long for a comment loses only its end."""
+    """Returns the report as Markdown. Findings come first, since a comment that is too long loses its end."""
     summary = f"<details><summary>{words.count(len(report.risks), 'risk')}</summary>"
-    risks = ["", summary, *_findings(report.risks), "", "</details>"] if report.risks else []
+    risks = ["", summary, *_findings_table(report.risks), "", "</details>"] if report.risks else []
     matrix = [
-        [plain(place(*column)), *(_markdown_cell(report.cell(j, *column), report) for j in report.journeys)]
+        [
+            escape_markdown(format_place(*column)),
+            *(_markdown_cell(report.cell(j, *column), report) for j in report.journeys),
+        ]
         for column in report.columns
     ]
-    fixed = [[f"`{f.kind}`", plain(place(f.service, f.dependency))] for f in report.fixed]
-    doubts = [[f"`{f.kind}`", plain(f.text)] for f in report.unconfirmed]
-    left = [f"- {with_code(f'{each.text} {each.remedy}')}" for each in report.left_behind]
-    outcome = _UNFINISHED.get(report.state) or words.shown(report.verdict)
+    fixed = [[f"`{f.kind}`", escape_markdown(format_place(f.service, f.dependency))] for f in report.fixed]
+    doubts = [[f"`{f.kind}`", escape_markdown(f.text)] for f in report.unconfirmed]
+    left = [f"- {escape_around_code(f'{each.text} {each.remedy}')}" for each in report.left_behind]
+    outcome = _UNFINISHED.get(report.state) or words.display_word(report.verdict)
     whole = "\n".join(
         [
-            f"## {_subject(report)} of {plain(report.entry)}: {outcome}",
+            f"## {_subject(report)} of {escape_markdown(report.entry)}: {outcome}",
             "",
-            " · ".join(filter(None, [report.headline, report.fixed_since, plain(_version_line(report))])),
+            " · ".join(
+                filter(None, [report.headline, report.fixed_since, escape_markdown(_version_line(report))])
+            ),
             *table(["Test", "Result", "Details", "Run"], list(_test_rows(report))),
-            *(line for condition in _conditions(report) for line in ("", plain(condition))),
+            *(line for condition in _conditions(report) for line in ("", escape_markdown(condition))),
             *section(_CLEANUP, left),
-            *section("Failures", _failures(report)),
-            *section("Defects", _findings(report.defects)),
+            *section("Failures", _store_failures_table(report)),
+            *section("Defects", _findings_table(report.defects)),
             *risks,
             *section(_fixed_title(report), table(["Kind", "Service"], fixed)),
             *section("Seen once, not confirmed", table(["Kind", "Measurement"], doubts)),
-            *section("Matrix", table(["Dependency", *map(plain, report.journeys)], matrix)),
+            *section("Matrix", table(["Dependency", *map(escape_markdown, report.journeys)], matrix)),
             *section(
                 "Kinds of findings",
-                table(["Result", "Kinds"], [[*map(plain, row)] for row in _kinds(report, reasons=True)]),
+                table(
+                    ["Result", "Kinds"],
+                    [[*map(escape_markdown, row)] for row in _kinds_by_state(report, reasons=True)],
+                ),
             ),
             *section("Not tested", table(["Service", "Faults", "Reason", "Remedy"], list(_gap_rows(report)))),
         ]
@@ -344,9 +378,10 @@ def markdown(report: Report) -> str:
     if len(whole) > MAX_MARKDOWN:
         whole = whole[:MAX_MARKDOWN].rpartition("\n")[0] + "\n\nThe rest is in the JSON report."
     for finding in report.defects:
-        title = f"Evidence: {plain(finding.title)}, {plain(place(finding.service, finding.dependency))}"
+        place = format_place(finding.service, finding.dependency)
+        title = f"Evidence: {escape_markdown(finding.title)}, {escape_markdown(place)}"
         folded = "\n".join(
-            ["", "", f"<details><summary>{title}</summary>", *fenced(finding), "", "</details>"]
+            ["", "", f"<details><summary>{title}</summary>", *evidence_as_markdown(finding), "", "</details>"]
         )
         whole += folded if finding.evidence and len(whole + folded) <= MAX_MARKDOWN else ""
     return whole + "\n"
@@ -362,55 +397,62 @@ def _subject(report: Report) -> str:
 
 def _test_rows(report: Report) -> Iterator[list[str]]:
     for test in report.tests if report.is_list else ():
-        result, run = _result_of(test, report), plain(test.run)
+        result, run = _result_label(test, report), escape_markdown(test.run)
         yield [
-            plain(test.title),
+            escape_markdown(test.title),
             f"**{result}**" if test.verdict is Verdict.VIOLATED else result,
-            with_code(test.text),
+            escape_around_code(test.text),
             f"[{run}]({autolink(test.link)})" if test.link else run,
         ]
 
 
-def _failures(report: Report) -> list[str]:
+def _store_failures_table(report: Report) -> list[str]:
     if not report.store:
         return []
     rows: list[list[str]] = []
-    for group, own in store_words.grouped(report.store):
+    for group, own in store_words.group_rows(report.store):
         rows += [[f"**{group}**", *[""] * (len(store_words.COLUMNS) - 1)]] if group else []
         for row, (*cells, result) in own:
             is_left_out = row.is_planned and report.state in _ENDED
             rows.append(
-                [with_code(str(cell)) for cell in (*cells, store_words.NOT_RUN if is_left_out else result)]
+                [
+                    escape_around_code(str(cell))
+                    for cell in (*cells, store_words.NOT_RUN if is_left_out else result)
+                ]
             )
-    conditions = store_words.conditions(report.store)
-    return [*table(store_words.COLUMNS, rows), *(["", with_code(conditions)] if conditions else [])]
+    conditions = store_words.describe_conditions(report.store)
+    return [*table(store_words.COLUMNS, rows), *(["", escape_around_code(conditions)] if conditions else [])]
 
 
 def _gap_rows(report: Report) -> Iterator[list[str]]:
-    for group in wording.by_remedy(report.not_tested):
+    for group in wording.group_by_remedy(report.not_tested):
         remedy = group.remedy
         for reason, places in group.reasons.items():
             for name, faults in places.items():
-                yield [plain(cell) for cell in (name, ", ".join(faults), reason, remedy)]
+                yield [escape_markdown(cell) for cell in (name, ", ".join(faults), reason, remedy)]
                 remedy = remedy and "As above"
 
 
 def _markdown_cell(cell: Cell | None, report: Report) -> str:
     if cell is None:
         return "–"
-    result, tone = wording.label(cell, report, report.closed_keys)
+    result, tone = wording.cell_label(cell, report, report.closed_keys)
     return "<br>".join(
-        [f"**{plain(result)}**" if tone == "bad" else plain(result), *map(plain, figures(cell))]
+        [
+            f"**{escape_markdown(result)}**" if tone == "bad" else escape_markdown(result),
+            *map(escape_markdown, cell_figures(cell)),
+        ]
     )
 
 
 def junit(report: Report) -> str:
+    """Returns the report as JUnit XML, with a case for each test of a list, or else for each finding."""
     suite = xml.Element("testsuite", name=one_line(f"{_subject(report)} of {report.entry}"))
     if report.target_version:
         properties = xml.SubElement(suite, "properties")
         xml.SubElement(properties, "property", name="version", value=one_line(report.target_version))
 
-    def case(
+    def add_case(
         where: str, name: str, outcome: str, details: Sequence[str], kind: str = "", seconds: float = 0
     ) -> None:
         names = {"classname": one_line(where), "name": one_line(name)}
@@ -419,7 +461,7 @@ def junit(report: Report) -> str:
         inner = xml.SubElement(element, outcome, attributes | ({"type": kind} if kind else {}))
         inner.text = "\n".join(map(one_line, details))
 
-    (_add_tests if report.is_list else _add_findings)(report, case)
+    (_add_tests if report.is_list else _add_findings)(report, add_case)
     tags = {"tests": "testcase", "failures": "*/failure", "errors": "*/error", "skipped": "*/skipped"}
     totals = {name: str(len(suite.findall(tag))) for name, tag in tags.items()}
     totals["time"] = f"{sum(test.duration for test in report.tests):g}"
@@ -433,12 +475,16 @@ def junit(report: Report) -> str:
 def _add_tests(report: Report, case: Callable[..., None]) -> None:
     """Adds one case for each test of a list. One that was inconclusive is an error, and one that did not run is skipped."""
     for test in report.tests:
-        where = "experiments" if test.question == EXPERIMENT else place(test.service, test.dependency)
+        where = "experiments" if test.question == EXPERIMENT else format_place(test.service, test.dependency)
         findings = [finding for finding in report.findings if finding.key in test.findings]
-        details = [test.text or _result_of(test, report)]
+        details = [test.text or _result_label(test, report)]
         details += [f"Run: {test.link or test.run}"] if test.run else []
         details += [_version_line(report)] if report.target_version else []
-        details += [line for each in findings for line in (f"{each.title} ({_state(each)})", *_details(each))]
+        details += [
+            line
+            for each in findings
+            for line in (f"{each.title} ({_severity_label(each)})", *_finding_details(each))
+        ]
         if test.verdict is Verdict.VIOLATED:
             case(where, test.title, "failure", details, test.verdict.value, test.duration)
         elif test.verdict is Verdict.HELD:
@@ -450,25 +496,35 @@ def _add_tests(report: Report, case: Callable[..., None]) -> None:
 
 
 def _add_findings(report: Report, case: Callable[..., None]) -> None:
-    """A finding is a failure, unless it is accepted, or the baseline or `fail_on` lets it pass. Then it is skipped, as is
-    what was not tested or is left behind.
+    """Adds the JUnit cases of an assessment. An incomplete one is an error, because it is no pass.
 
-    Each closed finding passes, as does each tested call without a finding.
-    An incomplete assessment is an error, because it is no pass.
+    A finding is a failure, unless it is accepted, or the baseline or `fail_on` lets it pass. Then it is skipped, as is
+    what was not tested or is left behind. Closed findings pass, as do tested calls without one.
     """
     for finding in (*report.findings, *(each for each in report.fixed if each.is_closed)):
         outcome = _junit_outcome(finding, report)
         kind = finding.kind if outcome == "failure" else ""
-        case(place(finding.service, finding.dependency), finding.kind, outcome, _details(finding), kind)
+        case(
+            format_place(finding.service, finding.dependency),
+            finding.kind,
+            outcome,
+            _finding_details(finding),
+            kind,
+        )
     weak = {(finding.service, finding.dependency) for finding in report.findings}
     for cell in report.matrix:
         if cell.impact != UNTESTED and (cell.service, cell.dependency) not in weak:
-            measured = ", ".join([wording.label(cell, report).text, *figures(cell)])
-            case(place(cell.service, cell.dependency), f"journey {cell.journey}", "system-out", [measured])
-    for row, cells in store_words.cells(report.store) if report.store else ():
+            measured = ", ".join([wording.cell_label(cell, report).text, *cell_figures(cell)])
+            case(
+                format_place(cell.service, cell.dependency),
+                f"journey {cell.journey}",
+                "system-out",
+                [measured],
+            )
+    for row, cells in store_words.rows_with_cells(report.store) if report.store else ():
         if row.state == PASSED and not row.option:
-            case(report.entry, row.failure, "system-out", [store_words.line(row, cells)])
-    for where, why in _gaps(report.not_tested):
+            case(report.entry, row.failure, "system-out", [store_words.describe_row(row, cells)])
+    for where, why in _group_gaps(report.not_tested):
         case(where, f"not tested: {words.shorten(why, 80)}", "skipped", [why])
     for left in report.left_behind:
         case(left.service, f"needs cleanup: {left.kind} {left.state}", "skipped", [left.text, left.remedy])

@@ -22,8 +22,8 @@ IMPACTS = (UNTESTED, UNAFFECTED, SLOWER, FAILED)  # the worst last
 QUEUED = 0.5  # seconds more for the median pass, from which on it queues behind other journeys
 
 
-def cells(plan: Plan, every: Sequence[Observation]) -> Iterator[Cell]:
-    """For each journey and each call that a step tests, or that could not be tested."""
+def build_cells(plan: Plan, every: Sequence[Observation]) -> Iterator[Cell]:
+    """Yields a cell for each journey and each call that a step tests, or that could not be tested."""
     checks = [
         checked
         for checked in rule_checks.check_all(every)
@@ -33,11 +33,11 @@ def cells(plan: Plan, every: Sequence[Observation]) -> Iterator[Cell]:
     every = [seen for seen in every if not seen.part]
     columns = _columns(plan)
     # No service calls a worker or the entry service. Where its own end harms data, it gets a column for that.
-    harming = (checked.observation.dependency for checked in checks if _of_data(checked))
+    harming = (checked.observation.dependency for checked in checks if _data_findings(checked))
     columns += [(name, name) for name in dict.fromkeys(harming) if all(name != call[1] for call in columns)]
     for name, service in [(j.name, j.service) for j in plan.journeys] or [(CHECKS, plan.entry)]:
         for call in columns:
-            yield replace(_cell(name, call, list(_trials(checks, name, call))), affected=service)
+            yield replace(_build_cell(name, call, list(_trials(checks, name, call))), affected=service)
 
 
 class _Trial(NamedTuple):
@@ -53,16 +53,19 @@ class _Trial(NamedTuple):
 
 
 def _trials(checks: Sequence[Checked], name: str, call: paths.Call) -> Iterator[_Trial]:
+    """Yields each fault on the call's dependency that tells something about the journey `name`."""
     for checked in (checked for checked in checks if checked.observation.dependency == call[1]):
         observation = checked.observation
-        harms_data = any(name in found.journeys and found.service in call for found in _of_data(checked))
+        harms_data = any(
+            name in found.journeys and found.service in call for found in _data_findings(checked)
+        )
         for journey in (journey for journey in observation.journeys if journey.name == name):
             is_telling = not observation.is_hardly_hit and not observation.traits & questions.LIFECYCLE
-            if harms_data or (_meets(observation, journey, call) and is_telling):
+            if harms_data or (_does_fault_hit_call(observation, journey, call) and is_telling):
                 yield _Trial(checked, journey, harms_data)
 
 
-def _of_data(checked: Checked) -> list[Finding]:
+def _data_findings(checked: Checked) -> list[Finding]:
     """Returns the findings about effects that the fault caused."""
     if checked.observation.has(Trait.STARTS_CALLER):
         return []
@@ -75,8 +78,10 @@ def _columns(plan: Plan) -> list[paths.Call]:
     return [call for call in paths.calls(plan) if call in planned | left_out]
 
 
-def _meets(seen: Observation, journey: Seen, call: paths.Call) -> bool:
-    """A fault on a dependency's nodes hits all of its callers. It counts for those that the journey waits for."""
+def _does_fault_hit_call(seen: Observation, journey: Seen, call: paths.Call) -> bool:
+    """Returns whether the fault counts for this call. One on a dependency's nodes hits all its callers, and counts for
+    those that the journey waits for.
+    """
     if not seen.on_nodes:
         return (seen.step.service, seen.dependency) == call
     reached = paths.path(seen.plan, journey.service, call[0]) is not None
@@ -84,7 +89,9 @@ def _meets(seen: Observation, journey: Seen, call: paths.Call) -> bool:
 
 
 def _impact(seen: Observation, journey: Seen) -> str:
-    """A busy machine makes any journey a little slower. That is not blamed on calls for which it doesn't wait."""
+    """Returns the fault's impact on the journey. A busy host slows any journey, so slowness is not blamed on calls for
+    which the journey doesn't wait.
+    """
     under, calls = journey.under, call_signs.calls_of(seen, journey)
     is_late = any(
         effect.backlog and effect.backlog.fault == seen.fault.id for effect in journey.whole.effects
@@ -102,11 +109,11 @@ def _impact(seen: Observation, journey: Seen) -> str:
     return UNAFFECTED if under.impact == SLOWER and is_unrelated and not may_have_queued else under.impact
 
 
-def _answer(trial: _Trial) -> Answer:
+def _build_answer(trial: _Trial) -> Answer:
     seen, journey = trial.observation, trial.journey
     under = journey.under
     recovery = under.time_to_recover_from_healed if under.recovered else None
-    wrong = _wrong_answers(trial)
+    wrong = _count_wrong_answers(trial)
     return Answer(
         seen.question,
         FAILED if trial.harms_data or wrong else _impact(seen, journey),
@@ -117,41 +124,41 @@ def _answer(trial: _Trial) -> Answer:
         seen.fault.id,
         lasting=seen.is_lasting(journey) or bool(wrong),
         step=seen.again,
-        lost=_wrong_passes(trial, LOST),
-        duplicated=_wrong_passes(trial, DUPLICATED),
+        lost=_count_wrong_passes(trial, LOST),
+        duplicated=_count_wrong_passes(trial, DUPLICATED),
         partial=under.partial if trial.harms_data else 0,
         wrong=wrong,
     )
 
 
-def _wrong_answers(trial: _Trial) -> int:
+def _count_wrong_answers(trial: _Trial) -> int:
     found = (sign.finding for sign in trial.checked.signs if sign.finding.is_about(About.CHANGED_ANSWERS))
     changed = trial.journey.under.changed_answers
     return changed.count if changed and any(trial.journey.name in each.journeys for each in found) else 0
 
 
-def _wrong_passes(trial: _Trial, kind: str) -> int:
+def _count_wrong_passes(trial: _Trial, kind: str) -> int:
     wrong = effect_rules.during_fault(trial.observation, kind) if trial.harms_data else []
     return max((each.number for each in wrong if each.journey.name == trial.journey.name), default=0)
 
 
-def _cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
-    """The last run of each question counts, unless an earlier one harmed data: that finding stands."""
+def _build_cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
+    """Builds one cell from the last run of each question, or from an earlier run that harmed data."""
     latest = list(
         {trial.observation.again: trial for trial in sorted(trials, key=lambda t: t.harms_data)}.values()
     )
     own = [(trial.observation, trial.journey) for trial in latest]
-    answers = sorted(map(_answer, latest), key=lambda a: questions.named(a.question).order)
+    answers = sorted(map(_build_answer, latest), key=lambda a: questions.get_question(a.question).order)
     absence = Trait.KILLS if call[0] == call[1] else Trait.UNAVAILABLE
     if not any(answer.has(absence) or answer.impact == FAILED for answer in answers):
         return Cell(name, *call, UNTESTED, answers=tuple(answers))
-    run = max(answers, key=_telling).run  # the cell links to it
-    worst = max((answer for answer in answers if answer.run == run), key=_severity)
-    of_data = (found for trial in latest if trial.harms_data for found in _of_data(trial.checked))
-    has_stopped = any(rules.named(found.kind).category == rules.RECOVERY for found in of_data)
+    run = max(answers, key=_rank_by_recovery).run  # the cell links to it
+    worst = max((answer for answer in answers if answer.run == run), key=_severity_rank)
+    of_data = (found for trial in latest if trial.harms_data for found in _data_findings(trial.checked))
+    has_stopped = any(rules.get_rule(found.kind).category == rules.RECOVERY for found in of_data)
     recovered = all(journey.under.recovered for _, journey in own) and not has_stopped
     recovery, outage = _longest_recovery(latest, run) if recovered else (None, None)
-    calls, usual = _calls(own)
+    calls, usual = _calls_per_pass(own)
     is_felt = any(
         _impact(seen, other) != UNAFFECTED for seen, _ in own if not seen.on_nodes for other in seen.journeys
     )
@@ -173,11 +180,13 @@ def _cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
         duplicated=sum(answer.duplicated for answer in answers),
         partial=sum(answer.partial for answer in answers),
         wrong=sum(answer.wrong for answer in answers),
-        failover=max(filter(None, map(_failover, latest)), default=None),
+        failover=max(filter(None, map(_failover_outage, latest)), default=None),
         ranges={"calls": counts} if (counts := _range_of_calls(trials, calls)) else {},
     )
     return (
-        _with_waits(cell, [t.checked for t in trials if t.observation.has(Trait.SILENT)]) if is_user else cell
+        _add_timeouts(cell, [t.checked for t in trials if t.observation.has(Trait.SILENT)])
+        if is_user
+        else cell
     )
 
 
@@ -186,7 +195,7 @@ def _longest_recovery(trials: list[_Trial], run: str) -> tuple[float | None, flo
     times = [
         (answer.recovery, trial.journey.under.time_to_recover_from_injected or 0.0)
         for trial in trials
-        for answer in [_answer(trial)]
+        for answer in [_build_answer(trial)]
         if answer.run == run and answer.impact == FAILED and answer.recovery is not None
         if answer.recovery or answer.availability != 1
     ]
@@ -194,7 +203,8 @@ def _longest_recovery(trials: list[_Trial], run: str) -> tuple[float | None, flo
     return recovery, outage or None
 
 
-def _failover(trial: _Trial) -> float | None:
+def _failover_outage(trial: _Trial) -> float | None:
+    """Returns the seconds of an outage that ended while the killed node was still down, or None."""
     observation, outage = trial.observation, trial.journey.under.time_to_recover_from_injected
     if observation.has(Trait.STOPS_REPLICATION):  # that failover began before the kill
         return None
@@ -206,14 +216,14 @@ def _failover(trial: _Trial) -> float | None:
     )
 
 
-def _telling(answer: Answer) -> tuple[float, ...]:
-    """As `_severity`, but a slow or missing recovery comes before the rest."""
-    impact, harmed, *rest = _severity(answer)
+def _rank_by_recovery(answer: Answer) -> tuple[float, ...]:
+    """Returns a sort key by severity, in which a slow or missing recovery outranks all but impact and data."""
+    impact, harmed, *rest = _severity_rank(answer)
     recovery = math.inf if answer.recovery is None else answer.recovery
     return impact, harmed, recovery if recovery > SLOW else 0.0, *rest
 
 
-def _severity(answer: Answer) -> tuple[float, ...]:
+def _severity_rank(answer: Answer) -> tuple[float, ...]:
     slowness = (answer.p50 or 0.0) if answer.impact == SLOWER else 0.0
     share = round(answer.availability or 0.0, 1)
     return (
@@ -226,8 +236,8 @@ def _severity(answer: Answer) -> tuple[float, ...]:
     )
 
 
-def _calls(own: list[tuple[Observation, Seen]]) -> tuple[float | None, float | None]:
-    """Of a pass while the dependency failed, and usually. Of refused and failed calls, the more count."""
+def _calls_per_pass(own: list[tuple[Observation, Seen]]) -> tuple[float | None, float | None]:
+    """Returns the highest number of calls in a pass while the dependency failed, and the usual number."""
     counted = [
         (seen.has(Trait.SILENT), found)
         for seen, journey in own
@@ -239,17 +249,21 @@ def _calls(own: list[tuple[Observation, Seen]]) -> tuple[float | None, float | N
     # Fewer calls than usual during a hang mean that passes queued before they could call.
     hung = [found for _, found in counted if (found.calls or 0.0) >= (found.usual or 0.0)]
     most = max(quick or hung[:1], key=lambda found: found.calls or 0.0, default=None)
-    return (call_signs.rounded(most.calls), call_signs.rounded(most.usual)) if most else (None, None)
+    return (
+        (call_signs.round_if_nearly_whole(most.calls), call_signs.round_if_nearly_whole(most.usual))
+        if most
+        else (None, None)
+    )
 
 
 def _range_of_calls(trials: list[_Trial], shown: float | None) -> list[float]:
-    """Compares all runs of the questions that counted the calls of the cell."""
-    counts = [(t.observation.again, _calls([(t.observation, t.journey)])[0]) for t in trials]
+    """Returns the lowest and highest call count among the runs of the questions behind the `shown` count."""
+    counts = [(t.observation.again, _calls_per_pass([(t.observation, t.journey)])[0]) for t in trials]
     steps = {step for step, count in counts if count == shown}
-    return call_signs.spread(count for step, count in counts if step in steps)
+    return call_signs.range_if_disagreeing(count for step, count in counts if step in steps)
 
 
-def _with_waits(cell: Cell, hangs: list[Checked]) -> Cell:
+def _add_timeouts(cell: Cell, hangs: list[Checked]) -> Cell:
     """Adds the caller's timeouts, or else how long it still waited when the hang ended."""
     calls = [checked.observation.calls for checked in hangs if checked.observation.calls]
     reading = [checked for checked in hangs if not checked.observation.has(Trait.BLOCKS_CONNECTS)]
@@ -273,12 +287,12 @@ def _with_waits(cell: Cell, hangs: list[Checked]) -> Cell:
         is_read_timeout=bool(known["timeout"]) and any(each.read_timeout for each in calls),
         connect_timeout=next(reversed(known["connect_timeout"]), None),
         ranges=cell.ranges
-        | {name: both for name, times in known.items() if (both := call_signs.spread(times))},
+        | {name: both for name, times in known.items() if (both := call_signs.range_if_disagreeing(times))},
     )
 
 
-def arrows(plan: Plan, matrix: Sequence[Cell]) -> Iterator[Arrow]:
-    """A call is hard where a journey fails as long as the dependency is of no use, and optional where none does.
+def classify_arrows(plan: Plan, matrix: Sequence[Cell]) -> Iterator[Arrow]:
+    """Yields each call as hard if a journey fails while the dependency is unavailable, or else as optional.
 
     No journey waits for a worker, so that says nothing of the worker's calls.
     """

@@ -25,58 +25,64 @@ from engine.judge.result_parts import traced_calls
 from engine.records.verdict import Verdict
 
 
-def report(plan: Plan, tries: Sequence[Try]) -> Report:
-    every = rule_checks.FixedHistory(observations.observations(plan, tries))
-    findings, unconfirmed = read = reading.read(every)
+def build_report(plan: Plan, tries: Sequence[Try]) -> Report:
+    every = rule_checks.FixedHistory(observations.list_observations(plan, tries))
+    findings, unconfirmed = read = reading.derive_findings(every)
     record = Record(plan, tries)
-    coverage = building.table(plan, record, every, read)
-    cells = tuple(matrix.cells(plan, every))
-    calls = continuing.table(record.call_results)
-    if store := store_table.of(plan, record, coverage, findings):
+    coverage = building.build_table(plan, record, every, read)
+    cells = tuple(matrix.build_cells(plan, every))
+    calls = continuing.merged_call_table(record.call_results)
+    if store := store_table.build_store_report(plan, record, coverage, findings):
         store = store_table.with_unselected(store, plan)
-        findings = [safer_client.with_outcomes(finding, plan, record.runs, store) for finding in findings]
-        findings = [pods.with_hook(finding, plan) for finding in findings]
+        findings = [
+            safer_client.add_repeats_to_fix(finding, plan, record.runs, store) for finding in findings
+        ]
+        findings = [pods.add_hook_to_fix(finding, plan) for finding in findings]
     if coverage.is_complete and not plan.is_list and store_words.has_tested_nothing(store):
-        coverage = Table([*coverage.rows, planned.obstacle(plan, "No failure was tested.")], coverage.checks)
+        coverage = Table(
+            [*coverage.rows, planned.obstacle_row(plan, "No failure was tested.")], coverage.checks
+        )
     without_tests = Report(
         plan.entry,
-        tuple(_with_waiting_call(recorded_evidence.explained(finding, every), calls) for finding in findings),
+        tuple(
+            _name_waiting_call(recorded_evidence.add_evidence(finding, every), calls) for finding in findings
+        ),
         cells,
         coverage.not_tested,
-        arrows=tuple(matrix.arrows(plan, cells)),
+        arrows=tuple(matrix.classify_arrows(plan, cells)),
         complete=coverage.is_complete,
         unconfirmed=tuple(unconfirmed),
         tested=coverage.tested,
         pace=record.pacing.sentence,
         max_rate=record.pacing.max_rate,
         check_interval=record.pacing.check_interval,
-        kinds=kind_states.states(read, coverage, plan),
+        kinds=kind_states.list_kind_states(read, coverage, plan),
         fail_on=plan.fail_on,
         cleared=coverage.cleared,
         calls=tuple(row.public() for row in calls),
         coverage_table=coverage.rows,
         budget=plan.budget,
-        clean_runs=clean_runs.of(every.checks),
+        clean_runs=clean_runs.list_clean_runs(every.checks),
         store=store,
-        left_behind=left_behind.after([one.result for one in tries]),
+        left_behind=left_behind.list_left_behind([one.result for one in tries]),
         is_list=plan.is_list,
     )
-    tests = results.add_durations(list(results.of_plan(plan, without_tests, every, tries)), tries)
-    return concluded(replace(without_tests, tests=tests))
+    tests = results.add_durations(list(results.list_test_results(plan, without_tests, every, tries)), tries)
+    return add_verdict(replace(without_tests, tests=tests))
 
 
-def _with_waiting_call(finding: Finding, table: Sequence[traced_calls.TracedCall]) -> Finding:
-    """A hang stops a request at its first call to the dependency, so later calls did not wait."""
+def _name_waiting_call(finding: Finding, table: Sequence[traced_calls.TracedCall]) -> Finding:
+    """Names the request's first call to the dependency in the finding's text, since a hang stops it there."""
     arrow = finding.service, finding.dependency
     own = [row for row in table if (row.service, row.dependency) == arrow and row.journey == finding.journey]
     first = min(own, key=lambda row: row.at, default=None)
-    if first and rules.named(finding.kind).fits_deadline(first.deadline):
+    if first and rules.get_rule(finding.kind).fits_deadline(first.deadline):
         return replace(finding, text=with_call_name(finding.text, first))
     return finding
 
 
-def concluded(report: Report) -> Report:
-    """The report with its verdict and headline. Findings that a baseline has don't count."""
+def add_verdict(report: Report) -> Report:
+    """Returns the report with its verdict and headline. Findings that a baseline has don't count."""
     report = replace(report, tests=tuple(results.with_verdict(test, report) for test in report.tests))
     verdicts = {test.verdict for test in report.tests} if report.is_list else set()
     misses_rto = any(test.misses_rto for test in report.tests)

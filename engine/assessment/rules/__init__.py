@@ -98,7 +98,7 @@ class Rule(ABC):
     is_only_of_store: ClassVar[bool] = False  # the assessment of an application does not look for it
 
     def is_tested_by(self, observation: Observation) -> bool:
-        """Whether a Clear under this fault lets the report call the kind clear. A milder fault closes only its own findings."""
+        """Returns whether a Clear under this fault rules the kind out. A milder fault closes only its own findings."""
         return not self.provoked_by or any(map(observation.has, self.provoked_by))
 
     @abstractmethod
@@ -106,45 +106,45 @@ class Rule(ABC):
         """Judges one fault from its arguments alone. Returns None where the rule is not about such a fault."""
 
     def check_store(self, observation: Observation) -> Outcome | None:
-        """As `check`, for a fault under a workload on the store itself. That observation has no journeys."""
+        """Judges one fault under a workload on the store itself. That observation has no journeys."""
         return None
 
     # The evidence and the words of its findings
 
     @classmethod
     def failed_request(cls, observation: Observation, journey: Seen) -> FailedRequest | None:
-        """The request that a finding quotes."""
+        """Returns the failed request that a finding quotes."""
         under = journey.under
         return (cls.category == RECOVERY and under.first_failure_after) or under.first_failure
 
     @classmethod
     def fits_deadline(cls, deadline: float | None) -> bool:
-        """Whether a gRPC call with this deadline is the one that a finding is about. It is 0 for none."""
+        """Returns whether a finding is about a gRPC call with this deadline, which is 0 for none."""
         return False
 
     @classmethod
     def leaves_no_error(cls, observation: Observation) -> bool:
-        """Whether the weakness is silent under this fault, so that no log explains it and only pings help."""
+        """Returns whether the weakness is silent under this fault, so that no log explains it and only pings help."""
         return False
 
     @classmethod
     def borrows_fixes_of(cls, observation: Observation) -> str:
-        """Another kind whose fixes for libraries apply under this fault; "" for its own."""
+        """Returns another kind whose library fixes apply under this fault, or "" to use this kind's."""
         return ""
 
     @classmethod
     def fix_for_error(cls, error: str, service: str, dependency: str) -> str:
-        """The fix for a logged error that outlasts the fault; "" for the usual one."""
+        """Returns the fix for a logged error that outlasts the fault, or "" for the usual fix."""
         return ""
 
     @classmethod
     def why_not_clear(cls, history: History) -> str:
-        """Why the report must list the kind as not tested, although no fault showed it; "" if it may be clear."""
+        """Returns why the report must list the kind as not tested although no fault showed it, or ""."""
         return ""
 
     @classmethod
     def when_fixed(cls, service: str, result: Result) -> str:
-        """What the run that closed a finding has shown, without a period; "" for the usual words."""
+        """Says what the run that closed a finding has shown, without a period, or "" for the usual words."""
         return ""
 
 
@@ -159,6 +159,6 @@ _OF_VERDICTS = {MISSED_LIMIT: _MissedLimit}
 REGISTRY: Registry[Rule] = Registry(__name__, Rule, "rule", family="rules")  # type: ignore[type-abstract]  # the base is only compared
 
 
-def named(kind: str) -> type[Rule]:
-    """A stored kind that this version lacks gets the defaults of the base class."""
+def get_rule(kind: str) -> type[Rule]:
+    """Returns the rule of this kind. A stored kind that this version lacks gets the base class."""
     return REGISTRY.get(kind) if kind in REGISTRY else _OF_VERDICTS.get(kind, REGISTRY.base)

@@ -56,17 +56,19 @@ class BackgroundStopped(Rule):
             return
         for outcome in no_reconnect.NoReconnect().check(observation, history):
             if isinstance(outcome, Found) and (report := _stopped_loop(observation, outcome.service)):
-                sentence = f"{_ended(observation, report)}. {text.capitalize(outcome.text)}"
-                yield replace(outcome, text=sentence, fix=no_reconnect.after_full_disk(observation))
+                sentence = f"{_describe_ended_thread(observation, report)}. {text.capitalize(outcome.text)}"
+                yield replace(outcome, text=sentence, fix=no_reconnect.fix_after_full_disk(observation))
             elif isinstance(outcome, Clear):
-                yield _unobserved(observation) or outcome
+                yield _gap_without_data_check(observation) or outcome
 
 
 def _stopped_loop(observation: Observation, service: str) -> Source | None:
-    """If the process exited, or its calls still fail, the end of a thread does not explain the missing work."""
+    """Returns the report of the thread whose end explains the missing work. None does if the process exited, or its calls
+    still fail.
+    """
     if any(is_abnormal(row) or not row.get("worker") for row in observation.crashes(service)):
         return None
-    lasting = logged_errors.lasting(observation, logged_errors.logs(observation, service))
+    lasting = logged_errors.lasting_logs(observation, logged_errors.new_logs(observation, service))
     repeated = [log for log in lasting if log.row["count"] > 1 and log.row["level"] != "info"]
     report = next(
         (log for log in logged_errors.ended_threads(observation, service) if log not in repeated), None
@@ -78,18 +80,18 @@ def _stopped_loop(observation: Observation, service: str) -> Source | None:
     return None if still_fails else report
 
 
-def _ended(observation: Observation, report: Source) -> str:
+def _describe_ended_thread(observation: Observation, report: Source) -> str:
     name = text.capitalize(text.shorten(logged_errors.thread_name(report), MAX_NAME))
     return f"{name} of {report.row['service']} ended {observation.circumstance}"
 
 
-def _unobserved(observation: Observation) -> NotMeasured | None:
-    """Without an effect, nothing shows whether the work of a thread that ended goes on."""
+def _gap_without_data_check(observation: Observation) -> NotMeasured | None:
+    """Returns a gap if a thread ended, and no data check shows whether its work goes on."""
     if any(journey.effects for journey in observation.plan.journeys):
         return None
     for caller in observation.step.callers:
         for report in logged_errors.ended_threads(observation, caller):
             if report.row["fault"] == observation.fault.id:
-                reason = f"{_ended(observation, report)}, and no data check shows whether its work continues"
+                reason = f"{_describe_ended_thread(observation, report)}, and no data check shows whether its work continues"
                 return NotMeasured(reason, "Add a data check that finds the result of that work.")
     return None

@@ -7,7 +7,7 @@ from engine.assessment.questions import REFUSING, Trait
 from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.rules.shared.outages import optional_call
 from engine.assessment.signs.observations import Observation, Seen, probes_of
-from engine.assessment.signs.sign import failures, worst_first
+from engine.assessment.signs.sign import describe_failures, worst_first
 from engine.formats import text
 from engine.journeys.expiry import names_login
 from engine.judge.result import Recovery
@@ -71,17 +71,17 @@ class BlindHealthCheck(Rule):
             if j.under.probes_stayed_up and not _is_liveness(observation, j.service)
         ]:
             if not observation.has(Trait.BRIEF):
-                yield _found(observation, journeys)
+                yield _build_finding(observation, journeys)
         elif checked := [j for j in observation.journeys if health_pages(observation, j.service)]:
             yield Clear(checked)
 
 
 def _is_liveness(observation: Observation, service: str) -> bool:
-    """A liveness page is meant to ignore dependencies."""
+    """Returns whether the service's health page is a liveness page, which is meant to ignore dependencies."""
     return bool(_LIVENESS.search(paths.service(observation.plan, service).health_page))
 
 
-def _found(observation: Observation, journeys: list[Seen]) -> Found:
+def _build_finding(observation: Observation, journeys: list[Seen]) -> Found:
     caller, start = observation.caller(journeys[0]), observation.fault.injected_at
     own = health_pages(observation, caller)
     outages = (outage for page in own for outage in page.outages)
@@ -90,7 +90,7 @@ def _found(observation: Observation, journeys: list[Seen]) -> Found:
     page = health_pages(observation, service)[0].request
     sentence = (
         f"{page} of {service} stayed healthy for {text.seconds(observation.duration)} "
-        f"{observation.circumstance}, although {failures(journeys)} failed"
+        f"{observation.circumstance}, although {describe_failures(journeys)} failed"
     )
     directness = observation.has(Trait.REFUSES) + 2 * (observation.duration >= PROOF)
     return Found(service, sentence, journeys, is_risk=True, directness=directness)
@@ -102,7 +102,7 @@ def _had_time_to_notice(observation: Observation) -> bool:
 
 
 def failing_for_health(seen: Observation) -> list[Seen]:
-    """The journeys whose failure a health page had time to notice. An optional dependency is not its concern."""
+    """Returns the journeys whose failure a health page had time to notice, unless the dependency is optional."""
     if not _had_time_to_notice(seen):
         return []
     return [
@@ -122,5 +122,5 @@ def health_pages(seen: Observation, service: str) -> list[Recovery]:
 
 
 def _is_health_page(path: str) -> bool:
-    """The start page, which is checked by default, makes no claim about health. Nor does a login page."""
+    """Returns whether the path claims to show health, which the start page and a login page don't."""
     return bool(path.strip("/")) and ("health" in path or not names_login(path))

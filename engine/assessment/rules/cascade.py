@@ -5,7 +5,7 @@ from engine.assessment.questions import Trait
 from engine.assessment.rules import OUTAGE, Clear, Found, History, Outcome, Rule
 from engine.assessment.signs.call_signs import calls_of
 from engine.assessment.signs.observations import MIN_FAILED, Observation, Seen
-from engine.assessment.signs.sign import failures, worst_first
+from engine.assessment.signs.sign import describe_failures, worst_first
 from engine.journeys import SAFE_METHODS
 from engine.judge.result_parts.journey_result import FAILED
 
@@ -33,7 +33,7 @@ class Cascade(Rule):
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
         if observation.has(Trait.LOCKS):
-            return _behind_lock(observation)
+            return _check_readers_under_lock(observation)
         if not (observation.has(Trait.SILENT) and observation.has(Trait.UNAVAILABLE)):
             return None
         bystanders = [j for j in observation.journeys if _never_calls(observation, j, history)]
@@ -47,15 +47,17 @@ class Cascade(Rule):
         never = "it never calls" if len(failed) == 1 else "they never call"
         return Found(
             observation.caller(failed[0]),
-            f"{failures(failed)} failed {observation.circumstance}, which {never}",
+            f"{describe_failures(failed)} failed {observation.circumstance}, which {never}",
             failed,
             is_certain=observation.is_lasting(failed[0]) and failed[0].failed >= 10 * MIN_FAILED,
             directness=not observation.has(Trait.BLOCKS_CONNECTS),
         )
 
 
-def _behind_lock(observation: Observation) -> Outcome | None:
-    """A journey that only reads is not blocked. If it failed from its first pass on, it may write all the same."""
+def _check_readers_under_lock(observation: Observation) -> Outcome | None:
+    """Finds read-only journeys that failed under a write lock. One that failed from its first pass on doesn't count,
+    since it may write all the same.
+    """
     readers = [
         j for j in observation.journeys if all(step.split()[0] in SAFE_METHODS for step in j.whole.steps)
     ]
@@ -71,7 +73,7 @@ def _behind_lock(observation: Observation) -> Outcome | None:
     ]
     if not later:
         return Clear(readers) if readers and not failed else None
-    sentence = f"{failures(later)} failed {observation.circumstance}, although they only read"
+    sentence = f"{describe_failures(later)} failed {observation.circumstance}, although they only read"
     return Found(
         observation.caller(later[0]),
         sentence,
@@ -81,7 +83,7 @@ def _behind_lock(observation: Observation) -> Outcome | None:
 
 
 def _is_saturated(observation: Observation, bystanders: list[Seen], failed: Seen) -> bool:
-    """Whether passes queued up without making their call. If not, the journey may call the dependency at a cache miss."""
+    """Returns whether passes queued up without making their call. If not, a cache miss may explain the failure."""
     if not observation.calls:
         return 2 * failed.under.timed_out > failed.failed
     passes = sum(journey.under.passes for journey in observation.journeys if journey not in bystanders)
@@ -89,7 +91,7 @@ def _is_saturated(observation: Observation, bystanders: list[Seen], failed: Seen
 
 
 def _never_calls(observation: Observation, journey: Seen, history: History) -> bool:
-    """Another journey must call the dependency: if none seems to, a cache may hide the calls of all."""
+    """Returns whether this journey never calls the dependency. Another one must, or a cache may hide all calls."""
     if not observation.on_nodes and paths.in_background(observation.plan, observation.step.service):
         return False
     refused = {

@@ -3,13 +3,13 @@ from dataclasses import replace
 
 from engine.assessment import kinds, paths
 from engine.assessment.diagnosis import key_suffixes
-from engine.assessment.diagnosis.stopped_effects import stopped_by
+from engine.assessment.diagnosis.stopped_effects import fault_that_stopped
 from engine.assessment.finding_evidence import logged_errors
 from engine.assessment.questions import Trait
 from engine.assessment.rules import RECOVERY, About, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.signs.observations import Observation, probes_of
 from engine.assessment.signs.outage_signs import is_back
-from engine.assessment.signs.sign import key, worst_first
+from engine.assessment.signs.sign import finding_key, worst_first
 from engine.formats import text
 from engine.formats.json_object import Json
 from engine.judge.result import Result
@@ -67,10 +67,12 @@ class Crash(Rule):
         if not observation.step.callers:
             return
         others = (s.name for s in observation.plan.services if s.name != observation.dependency)
-        crashed = {name: rows for name in others if (rows := _crashes(observation, name, history))}
+        crashed = {
+            name: rows for name in others if (rows := _exits_that_are_crashes(observation, name, history))
+        }
         for service, exits in crashed.items():
-            for suffix, own in by_traceback(observation, exits).items():
-                yield replace(_found(observation, service, own), suffix=suffix)
+            for suffix, own in group_by_traceback(observation, exits).items():
+                yield replace(_build_finding(observation, service, own), suffix=suffix)
         if crashed or "exits" not in observation.result.measurements:
             return
         unseen = [
@@ -87,15 +89,15 @@ class Crash(Rule):
         return f"{service} did not crash in this way again"
 
 
-def _crashes(observation: Observation, service: str, history: History) -> list[Json]:
+def _exits_that_are_crashes(observation: Observation, service: str, history: History) -> list[Json]:
     exits = [row for row in observation.crashes(service) if row not in stuck_workers(observation, service)]
-    usual = set(map(_manner, _without_fault(service, history))) if exits else set()
+    usual = set(map(_manner_of_exit, _exits_without_fault(service, history))) if exits else set()
     first_hit = (observation.calls and observation.calls.first_at) or observation.fault.injected_at
 
     def is_crash(row: Json) -> bool:
         if _stayed_down(row, observation):
             return True
-        if _manner(row) in usual:
+        if _manner_of_exit(row) in usual:
             return False
         # An orderly exit with a restart looks like recycling, unless it follows the fault at once.
         is_prompt = row["at"] < first_hit + AT_ONCE and not row.get("worker") and not row.get("signal")
@@ -124,13 +126,17 @@ def stuck_workers(observation: Observation, service: str) -> list[Json]:
     ):
         return []
     # gunicorn's workers catch the signal, and exit with status 1.
-    traces = (log.trace for log in logged_errors.logs(observation, service) if log.trace)
+    traces = (log.trace for log in logged_errors.new_logs(observation, service) if log.trace)
     was_aborted = any(frame.function == "handle_abort" for trace in traces for frame in trace.frames)
     return [row for row in exits if was_aborted or row.get("signal") in WATCHDOG_SIGNALS]
 
 
-def harm(observation: Observation, exits: list[Json], *, is_down: bool, has_failed: bool) -> int | None:
-    """Returns None for the rule's own. Requests that need the dependency would fail without a crash too."""
+def lowered_harm(
+    observation: Observation, exits: list[Json], *, is_down: bool, has_failed: bool
+) -> int | None:
+    """Returns a lower harm for a crash that users hardly noticed, or None for the rule's own. Requests that need the
+    dependency would fail without a crash too.
+    """
     if is_down or not exits or _left_service_down(observation, exits):
         return None
     if has_failed and paths.is_optional(observation.plan, (exits[0]["service"], observation.dependency)):
@@ -140,12 +146,12 @@ def harm(observation: Observation, exits: list[Json], *, is_down: bool, has_fail
     return None if has_failed else UNNOTICED
 
 
-def by_traceback(observation: Observation, exits: list[Json]) -> dict[str, list[Json]]:
+def group_by_traceback(observation: Observation, exits: list[Json]) -> dict[str, list[Json]]:
     """Groups the exits of one service by the end of their key. One without its own traceback joins the one before it.
 
     A traceback that is more frequent than the exits is of an error that the process survived.
     """
-    logs = logged_errors.logs(observation, exits[0]["service"]) if exits else []
+    logs = logged_errors.new_logs(observation, exits[0]["service"]) if exits else []
     fatal = [log for log in logs if log.trace and log.row["count"] <= len(exits)]
     groups: dict[str, list[Json]] = {}
     suffix = ""
@@ -154,13 +160,13 @@ def by_traceback(observation: Observation, exits: list[Json]) -> dict[str, list[
         near = [
             log for log in fatal if min(abs(log.row[key] - row["at"]) for key in ("at", "last_at")) < AT_ONCE
         ]
-        for log in logged_errors.last_words(near if groups else near or fatal, row):
+        for log in logged_errors.last_error_before(near if groups else near or fatal, row):
             suffix = key_suffixes.suffix_for(log.trace)
         groups.setdefault(suffix, []).append(row)
     return groups
 
 
-def _without_fault(service: str, history: History) -> Iterator[Json]:
+def _exits_without_fault(service: str, history: History) -> Iterator[Json]:
     """Yields the exits of each baseline, and the orderly ones while calls were only slow."""
     for other in history:
         rows, first = other.result.measurements.get("exits", ()), other.result.faults[0].injected_at
@@ -169,7 +175,7 @@ def _without_fault(service: str, history: History) -> Iterator[Json]:
             yield from (row for row in other.crashes(service) if not is_abnormal(row))
 
 
-def _manner(row: Json) -> tuple[object, ...]:
+def _manner_of_exit(row: Json) -> tuple[object, ...]:
     return row.get("worker"), row.get("status"), row.get("signal")
 
 
@@ -179,7 +185,7 @@ def is_abnormal(row: Json) -> bool:
 
 
 def _stayed_down(row: Json, observation: Observation) -> bool:
-    """The rollback starts a container or a unit that exited under the fault, which is no recovery of its own."""
+    """Returns whether the process did not come back by itself. A start by the rollback doesn't count."""
     if row.get("worker"):
         return False
     if row["back_at"] is None:  # one that is recycled just as the run ends has had no time to come back
@@ -188,20 +194,20 @@ def _stayed_down(row: Json, observation: Observation) -> bool:
 
 
 def _left_service_down(observation: Observation, exits: list[Json]) -> bool:
-    """Whether the service no longer worked after a child process had exited, as under nodemon, which starts no other."""
+    """Returns whether the service no longer worked after a child exited, as under nodemon, which starts no other."""
     service = exits[0]["service"]
     if not is_back(observation) or not all(row.get("worker") for row in exits):
         return False
     outages = (outage for probe in probes_of(observation.result, service) for outage in probe.outages)
     effects = (effect for journey in observation.journeys for effect in journey.whole.effects)
     is_idle = paths.service(observation.plan, service).kind == WORKER_KIND and any(
-        stopped_by(effect, observation.result) == observation.fault for effect in effects
+        fault_that_stopped(effect, observation.result) == observation.fault for effect in effects
     )
     is_last = observation.part is not None or observation.fault.id == observation.result.faults[-1].id
     return is_idle or any(o.end is None and (is_last or o.start < observation.end) for o in outages)
 
 
-def _found(observation: Observation, service: str, exits: list[Json]) -> Found:
+def _build_finding(observation: Observation, service: str, exits: list[Json]) -> Found:
     first, is_down = exits[0], any(_stayed_down(row, observation) for row in exits)
     is_hollow = _left_service_down(observation, exits)
     child = "process" if is_hollow else "worker"
@@ -218,7 +224,7 @@ def _found(observation: Observation, service: str, exits: list[Json]) -> Found:
     if observation.has(Trait.FREEZES_NODE):
         causes.append(kinds.SINGLE_POINT)
     failed = worst_first([journey for journey in observation.journeys if journey.under.impact == FAILED])
-    lowered = harm(observation, exits, is_down=is_down, has_failed=bool(failed))
+    lowered = lowered_harm(observation, exits, is_down=is_down, has_failed=bool(failed))
     return Found(
         service,
         sentence,
@@ -226,13 +232,13 @@ def _found(observation: Observation, service: str, exits: list[Json]) -> Found:
         harm=lowered,
         # Recycling may use any status, and a baseline is too short to show it. So a second run must agree.
         is_certain=is_down or is_hollow,
-        symptom_of=tuple(key(kind, service, observation.dependency) for kind in causes),
+        symptom_of=tuple(finding_key(kind, service, observation.dependency) for kind in causes),
         directness=_directness(observation, is_lasting=is_down or is_hollow, is_harmful=lowered is None),
     )
 
 
 def _directness(observation: Observation, *, is_lasting: bool, is_harmful: bool) -> int:
-    """A finding quotes the worst exit. Among equals, it prefers a fault that makes no call wait."""
+    """Ranks a crash for quoting: the worst exit first, and then one under a fault that makes no call wait."""
     if is_lasting:
         return 4
     rank = 2 if is_harmful else 0

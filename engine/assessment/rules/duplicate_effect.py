@@ -39,12 +39,12 @@ class DuplicateEffect(Rule):
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         if wrong := effect_rules.without_fault(observation, DUPLICATED):
-            found = effect_rules.found(
-                wrong[0].journey.service, f"{_text(wrong[0])} without any fault", wrong
+            found = effect_rules.finding_from_marks(
+                wrong[0].journey.service, f"{_describe_duplicates(wrong[0])} without any fault", wrong
             )
             yield replace(found, dependency="", fix=WITHOUT_FAULT)
         if wrong := effect_rules.caused_by_fault(observation, DUPLICATED, history):
-            yield _found(observation, wrong)
+            yield _build_finding(observation, wrong)
             return
         if why := too_few_passes(observation, observation.journeys):
             yield NotMeasured(
@@ -52,17 +52,19 @@ class DuplicateEffect(Rule):
                 f"{observation.more_passes}, or allow longer faults.",
                 is_inconclusive=bool(observation.cut_after),
             )
-        yield from effect_rules.counted(observation, DUPLICATED)
+        yield from effect_rules.clear_counted_effects(observation, DUPLICATED)
 
 
-def _text(wrong: effect_rules.Wrong) -> str:
+def _describe_duplicates(wrong: effect_rules.Wrong) -> str:
     return wrong.words.repeated(wrong.number, max(mark.found for mark in wrong.marks))
 
 
-def _found(observation: Observation, wrong: list[effect_rules.Wrong]) -> Found:
+def _build_finding(observation: Observation, wrong: list[effect_rules.Wrong]) -> Found:
     in_background = paths.in_background(observation.plan, observation.dependency) and observation.on_nodes
     service = observation.dependency if in_background else observation.caller(wrong[0].journey)
-    found = effect_rules.found(service, f"{_text(wrong[0])} {observation.circumstance}", wrong)
+    found = effect_rules.finding_from_marks(
+        service, f"{_describe_duplicates(wrong[0])} {observation.circumstance}", wrong
+    )
     return replace(
         found, directness=directness_by(not observation.on_nodes, observation.has(Trait.LOSES_RESPONSES))
     )

@@ -6,7 +6,7 @@ from engine.assessment.rules import OUTAGE, About, Clear, Found, History, Outcom
 from engine.assessment.rules.shared.outages import optional_call
 from engine.assessment.signs.call_signs import read_timeout
 from engine.assessment.signs.observations import Observation, Seen
-from engine.assessment.signs.sign import failures, key, worst_first
+from engine.assessment.signs.sign import describe_failures, finding_key, worst_first
 
 SHORT_TIMEOUT = 3.5  # seconds; the fixes for libraries propose 3 s
 SHORTER_TIMEOUT = (
@@ -44,7 +44,7 @@ class HardDependency(Rule):
             if observation.is_lasting(journey) and (call := optional_call(observation, journey)):
                 by_call.setdefault(call, []).append(journey)
         for call, journeys in by_call.items():
-            yield _found(observation, call, journeys)
+            yield _build_finding(observation, call, journeys)
         if not by_call and observation.has_recovered:
             yield Clear()
 
@@ -58,12 +58,12 @@ class HardDependency(Rule):
 
 
 def _gave_up_in_time(observation: Observation) -> bool:
-    """Whether the caller answered before its users gave up. Then it has a timeout, and lacks only the fallback."""
+    """Returns whether the caller answered before its users gave up, and so has a timeout but no fallback."""
     failing = [journey for journey in observation.journeys if journey.failed]
     return bool(failing) and not any(2 * journey.under.timed_out > journey.failed for journey in failing)
 
 
-def _found(observation: Observation, call: paths.Call, journeys: list[Seen]) -> Found:
+def _build_finding(observation: Observation, call: paths.Call, journeys: list[Seen]) -> Found:
     caller, optional = call
     waited = observation.has(Trait.WAITS) or all(2 * j.under.timed_out > j.failed for j in journeys)
     causes = (
@@ -76,10 +76,10 @@ def _found(observation: Observation, call: paths.Call, journeys: list[Seen]) -> 
     calls = sorted({call, (observation.caller(journeys[0]), observation.dependency)})
     return Found(
         caller,
-        f"{failures(journeys)} failed {observation.circumstance}, although {optional} is marked optional",
+        f"{describe_failures(journeys)} failed {observation.circumstance}, although {optional} is marked optional",
         journeys,
         dependency=optional,
         fix=SHORTER_TIMEOUT.format(caller, optional) if waited and not _gave_up_in_time(observation) else "",
-        symptom_of=tuple(key(kind, *each) for kind in causes for each in calls),
+        symptom_of=tuple(finding_key(kind, *each) for kind in causes for each in calls),
         directness=directness,
     )

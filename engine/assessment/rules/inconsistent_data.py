@@ -31,15 +31,21 @@ class InconsistentData(Rule):
         return None
 
     def check_store(self, observation: Observation) -> Outcome:
-        result, name, reads = observation.result, observation.dependency, measured.reads(observation.result)
+        result, name, reads = (
+            observation.result,
+            observation.dependency,
+            measured.classify_reads(observation.result),
+        )
         differing = (e for e in result.expectations if e.name == REPLICAS and e.verdict is Verdict.VIOLATED)
         if result.cluster and (judgement := next(differing, None)):
             fix = REBUILD.format(text.join(result.cluster.replicas_that("differs")))
             return Found(name, f"{judgement.headline} {observation.circumstance}", fix=fix, is_certain=True)
-        if reads.state == measured.WRONG and not measured.lost(result):  # lost writes make reads wrong too
+        if reads.state == measured.WRONG and not measured.count_lost_writes(
+            result
+        ):  # lost writes make reads wrong too
             store = advice.Store(result, paths.service(observation.plan, name).kind)
             sentence = f"The data was wrong {observation.circumstance}. {plain_headline(reads.anomalies[0])}"
             return Found(
-                name, sentence, fix=advice.for_anomaly(store, reads.anomalies).as_fix, is_certain=True
+                name, sentence, fix=advice.advise_on_anomaly(store, reads.anomalies).as_fix, is_certain=True
             )
         return Clear() if reads.state else NotMeasured("The reads could not be checked")

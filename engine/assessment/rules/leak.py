@@ -5,10 +5,10 @@ from engine.assessment import kinds, paths
 from engine.assessment.questions import SPEAKS_HTTP, Trait
 from engine.assessment.rules import RECOVERY, About, Clear, Found, History, Outcome, Rule
 from engine.assessment.rules.shared import pools
-from engine.assessment.rules.shared.outages import still_failed, unrecovered
+from engine.assessment.rules.shared.outages import describe_lasting_failure, unrecovered_journeys
 from engine.assessment.rules.stale_connection import AFTER_SILENCE
 from engine.assessment.signs.observations import Observation
-from engine.assessment.signs.sign import key, worst_first
+from engine.assessment.signs.sign import finding_key, worst_first
 from engine.collectors.records import connection_rows
 from engine.formats import text
 from engine.formats.json_object import Json
@@ -45,17 +45,19 @@ class Leak(Rule):
     about = About.POOL
 
     def is_tested_by(self, observation: Observation) -> bool:
-        return _repeats_errors(observation) and any(_rows(observation, c) for c in observation.step.callers)
+        return _repeats_errors(observation) and any(
+            _connection_rows(observation, c) for c in observation.step.callers
+        )
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         callers = [name for name in observation.step.callers if not observation.exits(name)]
         if callers and observation.has_recovered:
             leaks: list[Outcome] = [
-                found for name in callers for found in _growing(observation, name, history)
+                found for name in callers for found in _find_growing_connections(observation, name, history)
             ]
             yield from leaks or [Clear()]
-        elif unrecovered(observation) and not observation.healed_idle:
-            yield from filter(None, (_exhausted(observation, name) for name in callers))
+        elif unrecovered_journeys(observation) and not observation.healed_idle:
+            yield from filter(None, (_find_exhausted_pool(observation, name) for name in callers))
 
 
 class _Growth(NamedTuple):
@@ -70,7 +72,7 @@ class _Growth(NamedTuple):
 
     @property
     def kept(self) -> int:
-        """Those that the fault added and that outlasted the run. One that replaces another does not count."""
+        """Returns how many connections the fault added that outlasted the run, not counting replacements."""
         return min(self.net, self.total(*connection_rows.STATES))
 
     @property
@@ -82,14 +84,16 @@ class _Growth(NamedTuple):
         return f"{service} took {text.count(self.kept, 'more connection')}{to}"
 
 
-def _rows(observation: Observation, service: str) -> list[Json]:
+def _connection_rows(observation: Observation, service: str) -> list[Json]:
     rows = observation.result.measurements.get("connections", ())
     return [row for row in rows if row["service"] == service and row.get("fault") == observation.fault.id]
 
 
 def _growths(observation: Observation, service: str) -> list[_Growth]:
-    """Returns the largest first. A socket without a known peer may replace one with a peer, and the other way round."""
-    rows, growths = _rows(observation, service), []
+    """Returns the growth of connections to each peer, the largest first. A socket without a known peer may replace one
+    with a peer, and the other way round.
+    """
+    rows, growths = _connection_rows(observation, service), []
     for peer in dict.fromkeys(row["to"] for row in rows):
         own = [row for row in rows if row["to"] == peer]
         others = [row for row in rows if row["to"] != peer and connection_rows.UNKNOWN in (peer, row["to"])]
@@ -106,10 +110,12 @@ def _dependency(observation: Observation, growth: _Growth) -> str | None:
     return growth.peer if paths.service(observation.plan, growth.peer).nodes else None
 
 
-def _exhausted(observation: Observation, service: str) -> Found | None:
-    """Without the pool's error, only quick errors of HTTP calls rule out a client that fails to reconnect."""
-    journeys = [j for j in unrecovered(observation) if observation.caller(j) == service]
-    error = pools.exhaustion(observation, service)
+def _find_exhausted_pool(observation: Observation, service: str) -> Found | None:
+    """Returns a finding if journeys still fail because a pool is empty. Without the pool's error, only quick errors of
+    HTTP calls rule out a client that fails to reconnect.
+    """
+    journeys = [j for j in unrecovered_journeys(observation) if observation.caller(j) == service]
+    error = pools.quote_exhausted_pool(observation, service)
     growth = next((each for each in _growths(observation, service) if each.kept >= MIN_TAKEN), None)
     is_http = paths.service(observation.plan, observation.dependency).kind in SPEAKS_HTTP
     healed = observation.fault.healed_at or observation.end
@@ -119,10 +125,10 @@ def _exhausted(observation: Observation, service: str) -> Found | None:
     taken = growth.sentence(service) if growth else f"{service} took all connections of a pool"
     quote = f", with “{error}”" if error else ""
     call = service, observation.dependency
-    causes = key(kinds.NO_TIMEOUT, *call), key("stale-connection", *call) + AFTER_SILENCE
+    causes = finding_key(kinds.NO_TIMEOUT, *call), finding_key("stale-connection", *call) + AFTER_SILENCE
     return Found(
         service,
-        f"{taken} {observation.circumstance}, and never gave them back. {still_failed(observation)}{quote}",
+        f"{taken} {observation.circumstance}, and never gave them back. {describe_lasting_failure(observation)}{quote}",
         journeys,
         dependency=_dependency(observation, growth) if growth else None,
         share=1.0,
@@ -132,10 +138,12 @@ def _exhausted(observation: Observation, service: str) -> Found | None:
     )
 
 
-def _growing(observation: Observation, service: str, history: History) -> Iterator[Found]:
-    """The finding needs a second run, in which a pool that has reached its size grows no further."""
-    for growth in _with_each_error(observation, service):
-        alike = [(o, g) for o in history for g in _with_each_error(o, service) if g.peer == growth.peer]
+def _find_growing_connections(observation: Observation, service: str, history: History) -> Iterator[Found]:
+    """Yields a finding for connections that grow with each error. It needs a second run, in which a pool that has reached
+    its size would grow no further.
+    """
+    for growth in _unexplained_growths(observation, service):
+        alike = [(o, g) for o in history for g in _unexplained_growths(o, service) if g.peer == growth.peer]
         # After a restart, a pool grows to its size again. So both runs must be of the same processes.
         if growth.pids.isdisjoint(alike[-1][1].pids) or _is_collected(growth, service, history):
             continue
@@ -152,9 +160,12 @@ def _growing(observation: Observation, service: str, history: History) -> Iterat
 
 
 def _is_collected(growth: _Growth, service: str, history: History) -> bool:
-    """Whether the sockets are dead, and the service was seen to close such ones later, as a garbage collector does."""
+    """Returns whether the sockets are dead, and the service closes such ones later, as a garbage collector does."""
     dead = (
-        row for other in history if not other.exits(service, workers=True) for row in _rows(other, service)
+        row
+        for other in history
+        if not other.exits(service, workers=True)
+        for row in _connection_rows(other, service)
     )
     return not growth.total(connection_rows.OPEN) and any(
         row["to"] == connection_rows.UNKNOWN
@@ -163,7 +174,7 @@ def _is_collected(growth: _Growth, service: str, history: History) -> bool:
     )
 
 
-def _with_each_error(observation: Observation, service: str) -> Iterator[_Growth]:
+def _unexplained_growths(observation: Observation, service: str) -> Iterator[_Growth]:
     """Yields the growth that neither concurrent requests nor the growth before the fault explain."""
     if not _repeats_errors(observation):
         return
@@ -177,20 +188,20 @@ def _with_each_error(observation: Observation, service: str) -> Iterator[_Growth
 
 
 def _is_given_back(observation: Observation, growth: _Growth, service: str, history: History) -> bool:
-    """Whether the same processes had closed most of them by the end of a later run about the same dependency."""
+    """Returns whether the same processes had closed most of the connections after a later run of the step."""
 
-    def lasting(other: Observation) -> int:
+    def count_open_throughout(other: Observation) -> int:
         return sum(
             row["throughout"]
-            for row in _rows(other, service)
+            for row in _connection_rows(other, service)
             if row["to"] in (growth.peer, connection_rows.UNKNOWN)
         )
 
     runs = [other.run for other in history]
     return any(
-        lasting(other) < lasting(observation) + growth.kept / 2
+        count_open_throughout(other) < count_open_throughout(observation) + growth.kept / 2
         for other in history[runs.index(observation.run) :]
         if other.run != observation.run
         and other.step.whole == observation.step.whole
-        and growth.pids <= {row["pid"] for row in _rows(other, service)}
+        and growth.pids <= {row["pid"] for row in _connection_rows(other, service)}
     )

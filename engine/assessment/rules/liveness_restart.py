@@ -40,19 +40,21 @@ class LivenessRestart(Rule):
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         others = (s.name for s in observation.plan.services if s.name != observation.dependency)
-        restarted = {name: nodes for name in others if (nodes := liveness.restarted(observation, name))}
+        restarted = {name: nodes for name in others if (nodes := liveness.restarted_nodes(observation, name))}
         for service, nodes in restarted.items():
-            yield _found(observation, service, nodes)
+            yield _build_finding(observation, service, nodes)
         for service in (name for name in observation.step.callers if name not in restarted):
             if _is_stopped_again(observation, service, history):
                 sentence = f"The supervisor of {service} stopped it {observation.circumstance}"
                 yield Found(service, sentence, is_certain=True, directness=-1)
-        pods = [row for name in observation.step.callers for row in liveness.probes(observation, name)]
+        pods = [
+            row for name in observation.step.callers for row in liveness.liveness_probes(observation, name)
+        ]
         if restarted or not (pods or observation.until.healthy) or not observation.has(Trait.UNAVAILABLE):
             return
         if any(map(observation.crashes, observation.step.callers)):
             return  # a container that has exited was not probed all the time
-        if observation.duration >= (needed := liveness.patience(pods)):
+        if observation.duration >= (needed := liveness.seconds_until_restart(pods)):
             yield Clear()
         elif observation.has(Trait.REFUSES) and not observation.has(Trait.BRIEF):
             lasted = text.seconds(observation.duration)
@@ -61,16 +63,18 @@ class LivenessRestart(Rule):
 
 
 def _is_stopped_again(observation: Observation, service: str, history: History) -> bool:
-    """Once such restarts are known, a late and orderly exit is one too, even if the service hangs in its shutdown."""
+    """Returns whether a supervisor that is known to restart the service did so again. A late and orderly exit counts,
+    even if the service hangs in its shutdown.
+    """
     exits, began = observation.crashes(service), observation.fault.injected_at
     is_asked = all(row["at"] >= began + liveness.UNHEALTHY_FOR and not is_abnormal(row) for row in exits)
     others = (each for each in history if each.dependency == observation.dependency)
-    return bool(exits) and is_asked and any(liveness.by_supervisor(each, service) for each in others)
+    return bool(exits) and is_asked and any(liveness.exits_by_supervisor(each, service) for each in others)
 
 
-def _found(observation: Observation, service: str, nodes: list[str]) -> Found:
+def _build_finding(observation: Observation, service: str, nodes: list[str]) -> Found:
     failed = worst_first([journey for journey in observation.journeys if journey.under.impact == FAILED])
-    if exits := liveness.by_supervisor(observation, service):
+    if exits := liveness.exits_by_supervisor(observation, service):
         times = "once" if len(exits) == 1 else f"{len(exits)} times"
         sentence = f"The supervisor of {service} restarted it {times} {observation.circumstance}: its health check failed"
         return Found(service, sentence, failed, is_certain=len(exits) > len(nodes), directness=len(exits))
@@ -81,13 +85,13 @@ def _found(observation: Observation, service: str, nodes: list[str]) -> Found:
         who = {1: f"The only pod of {service} was", 2: f"Both pods of {service} were"}.get(
             total, f"All {total} pods of {service} were"
         )
-    probe = next((row["probe"] for row in liveness.probes(observation, service) if row), "")
+    probe = next((row["probe"] for row in liveness.liveness_probes(observation, service) if row), "")
     why = f"the liveness probe {f'({probe}) ' if probe else ''}failed"
     return Found(
         service,
         f"{who} restarted {observation.circumstance}: {why}",
         failed,
         # A busy machine can fail the probe of one pod.
-        is_certain=len(nodes) == total > 1 and bool(liveness.kills(observation, service)),
+        is_certain=len(nodes) == total > 1 and bool(liveness.liveness_kill_events(observation, service)),
         directness=len(nodes) + directness_by(not observation.has(Trait.BLOCKS_CONNECTS)),
     )

@@ -10,7 +10,7 @@ from engine.assessment.signs.effect_signs import CHECK_THE_EFFECT
 from engine.assessment.signs.observations import Observation
 from engine.formats import text
 from engine.judge.result_parts.journey_result import LOST
-from engine.kinds import of as kind_of
+from engine.kinds import facts_of as kind_of
 
 OF_KILLED_WORKER = (
     "Acknowledge each job only when it is done, so that it stays in its queue if the worker dies. "
@@ -63,9 +63,9 @@ class LostEffect(Rule):
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         if place := observation.step.lost_place:
-            yield from _with_lost_place(observation, history, place.kind)
+            yield from _check_lost_place(observation, history, place.kind)
             return
-        by_cause = losses.of(observation, history)
+        by_cause = losses.losses_by_cause(observation, history)
         if wrong := effect_rules.without_fault(observation, LOST):
             yield NotMeasured(wrong[0].words.lost_without_fault(), CHECK_THE_EFFECT, is_inconclusive=True)
         if loss := by_cause.get(Cause.CRASHED):
@@ -78,21 +78,21 @@ class LostEffect(Rule):
                 is_inconclusive=True,
             )
         if loss := by_cause.get(Cause.UNDECIDED):
-            yield losses.compare_with_objectives(observation, _of_queue_or_worker(observation, loss))
+            yield losses.compare_with_objectives(observation, _finding_for_queue_or_worker(observation, loss))
         if loss := by_cause.get(Cause.DROPPED):
-            yield losses.compare_with_objectives(observation, _dropped(observation, loss))
+            yield losses.compare_with_objectives(observation, _finding_for_dropped_work(observation, loss))
         elif loss := by_cause.get(Cause.UNSEEN):
-            yield losses.compare_with_objectives(observation, _on_the_way(observation, loss))
+            yield losses.compare_with_objectives(observation, _finding_for_loss_on_the_way(observation, loss))
         else:
-            yield from losses.cleared(observation, by_cause)
+            yield from losses.clear_unblamed(observation, by_cause)
 
 
-def _with_lost_place(observation: Observation, history: History, kind: str) -> Iterator[Outcome]:
-    """Several services were down at once, so the run can't tell which of them lost the data."""
+def _check_lost_place(observation: Observation, history: History, kind: str) -> Iterator[Outcome]:
+    """Judges losses when a zone or host was down. It can't tell which of the services there lost the data."""
     if wrong := effect_rules.without_fault(observation, LOST):
         yield NotMeasured(wrong[0].words.lost_without_fault(), CHECK_THE_EFFECT, is_inconclusive=True)
     if not (wrong := effect_rules.caused_by_fault(observation, LOST, history)):
-        yield from effect_rules.counted(observation, LOST)
+        yield from effect_rules.clear_counted_effects(observation, LOST)
         return
     worst = wrong[0]
     words = worst.words.stalled if worst.effect.stalled else worst.words.lost
@@ -101,11 +101,11 @@ def _with_lost_place(observation: Observation, history: History, kind: str) -> I
         f"Confirm a write only when a node outside its {kind} has it. "
         "Make workers retry a failed job, and remove it from its queue only when it is done."
     )
-    found = effect_rules.found(observation.dependency, sentence, wrong)
+    found = effect_rules.finding_from_marks(observation.dependency, sentence, wrong)
     yield losses.compare_with_objectives(observation, replace(found, fix=fix, directness=-1, is_between=True))
 
 
-def _dropped(observation: Observation, loss: losses.Loss) -> Found:
+def _finding_for_dropped_work(observation: Observation, loss: losses.Loss) -> Found:
     is_killed = observation.dependency == loss.service
     is_worker = paths.in_background(observation.plan, loss.service)
     # A consumer that drops failed jobs loses them before this kill too, so other questions tell more.
@@ -123,14 +123,14 @@ def _dropped(observation: Observation, loss: losses.Loss) -> Found:
     sentence = f"{loss.text} {observation.circumstance}, although acknowledged"
     if is_killed and is_worker:
         sentence += f". When {loss.service} was back, it did not take up the missing work again"
-    found = effect_rules.found(loss.service, sentence, loss.wrong)
+    found = effect_rules.finding_from_marks(loss.service, sentence, loss.wrong)
     suffix = ":in-crash" if is_killed else ":on-error"
     if is_interrupted or observation.has(Trait.LOSES_RESPONSES):
         suffix = ""  # a kill during a failed call, or a job that is lost on its way, may show either weakness
     return replace(found, fix=fix, directness=is_killed - is_interrupted, suffix=suffix)
 
 
-def _on_the_way(observation: Observation, loss: losses.Loss) -> Found:
+def _finding_for_loss_on_the_way(observation: Observation, loss: losses.Loss) -> Found:
     store = observation.dependency
     sentence = (
         f"{loss.text} {observation.circumstance}, although acknowledged. "
@@ -142,11 +142,14 @@ def _on_the_way(observation: Observation, loss: losses.Loss) -> Found:
         f"Search the logs of {writers} for the lost test IDs."
     )
     return replace(
-        effect_rules.found(loss.service, sentence, loss.wrong), fix=fix, directness=-1, is_between=True
+        effect_rules.finding_from_marks(loss.service, sentence, loss.wrong),
+        fix=fix,
+        directness=-1,
+        is_between=True,
     )
 
 
-def _of_queue_or_worker(observation: Observation, loss: losses.Loss) -> Found:
+def _finding_for_queue_or_worker(observation: Observation, loss: losses.Loss) -> Found:
     workers = text.join(
         [name for name in observation.step.callers if paths.in_background(observation.plan, name)]
     )
@@ -158,4 +161,4 @@ def _of_queue_or_worker(observation: Observation, loss: losses.Loss) -> Found:
         f"Make the sender wait until {loss.service} confirms that it has saved the job. "
         f"Make {workers} remove a job only when it is done."
     )
-    return replace(effect_rules.found(loss.service, sentence, loss.wrong), fix=fix)
+    return replace(effect_rules.finding_from_marks(loss.service, sentence, loss.wrong), fix=fix)

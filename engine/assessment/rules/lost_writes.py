@@ -63,30 +63,32 @@ class LostWrites(Rule):
     def check(self, observation: Observation, history: History) -> Outcome | Iterator[Outcome] | None:
         if not (losses.may_forget(observation) or observation.has(Trait.FILLS_DISK)):
             return None
-        by_cause = losses.of(observation, history)
+        by_cause = losses.losses_by_cause(observation, history)
         if not (loss := by_cause.get(Cause.FORGOTTEN)):
-            return _why_unproven(observation) or losses.cleared(observation, by_cause)
-        found = effect_rules.found(
+            return _why_unproven(observation) or losses.clear_unblamed(observation, by_cause)
+        found = effect_rules.finding_from_marks(
             loss.service, f"{loss.text} {observation.circumstance}, although acknowledged", loss.wrong
         )
         if observation.has(Trait.FILLS_DISK):
-            found = replace(_of_full_disk(found, loss), suffix=":in-full-disk")
+            found = replace(_add_full_disk_fix(found, loss), suffix=":in-full-disk")
             return losses.compare_with_objectives(observation, found)
         directness = sum(map(observation.has, Trait.KILLS | Trait.HITS_LEADER | Trait.STOPS_REPLICATION))
         suffix = ":in-failover" if observation.has(Trait.HITS_LEADER) else ":in-crash"
-        found = replace(found, fix=_setting(observation, loss), directness=directness, suffix=suffix)
+        found = replace(
+            found, fix=_store_setting_fix(observation, loss), directness=directness, suffix=suffix
+        )
         return losses.compare_with_objectives(observation, found)
 
     def check_store(self, observation: Observation) -> Outcome:
         result, service = observation.result, paths.service(observation.plan, observation.dependency)
-        if not result.operations or (lost := measured.lost(result)) is None:
+        if not result.operations or (lost := measured.count_lost_writes(result)) is None:
             return NotMeasured("Lost writes: the data could not be read at the end")
         if not lost:
             return Clear()
         alone = measured.is_alone(result, service.nodes)
         is_deletion = observation.has(Trait.DELETES) or pods.runs_hook(observation.plan, observation.question)
-        advice = _advice.for_loss(Store(result, service.kind), alone=alone)
-        fix = _with_own_client(advice)
+        advice = _advice.advise_on_loss(Store(result, service.kind), alone=alone)
+        fix = _add_test_client_options(advice)
         total = count(result.operations.acknowledged or 0, "acknowledged write")
         sentence = f"{lost:,} of {total} {'was' if lost == 1 else 'were'} lost {observation.circumstance}"
         if lost == result.operations.lost_updates:
@@ -94,7 +96,7 @@ class LostWrites(Rule):
             fix = fix if advice.changes else MERGE
         if gone := result.operations.gone:
             sentence = f"The {gone} with all {total} was gone {observation.circumstance}"
-            fix = _advice.for_deleted_data(result) or fix
+            fix = _advice.advise_on_deleted_data(result) or fix
         found = Found(
             service.name,
             sentence,
@@ -113,7 +115,7 @@ class LostWrites(Rule):
         return f"{operations.lost:,} of {count(operations.acknowledged or 0, 'acknowledged write')} lost"
 
 
-def _with_own_client(advice: _advice.Advice) -> _advice.Advice:
+def _add_test_client_options(advice: _advice.Advice) -> _advice.Advice:
     """Adds how the test clients get the advised options, without which they would lose writes again."""
     options = [(each.option.rpartition(".")[2], each.proposed) for each in advice.changes if each.option]
     mapping = ", ".join(f"{name}: {value}" for name, value in options)
@@ -121,7 +123,7 @@ def _with_own_client(advice: _advice.Advice) -> _advice.Advice:
     return advice.followed_by(OWN_CLIENT.format(f"{{{mapping}}}", query)) if options else advice
 
 
-def _of_full_disk(found: Found, loss: losses.Loss) -> Found:
+def _add_full_disk_fix(found: Found, loss: losses.Loss) -> Found:
     if not (earlier := loss.wrong[0].effect.vanished):
         return replace(found, fix=UNCHECKED.format(loss.service))
     return replace(
@@ -130,7 +132,9 @@ def _of_full_disk(found: Found, loss: losses.Loss) -> Found:
 
 
 def _why_unproven(observation: Observation) -> NotMeasured | None:
-    """A leader that comes back as the leader still has the writes that its replicas lack."""
+    """Returns a gap if the partition blocked nothing or no other node was elected. A leader that comes back as the leader
+    still has the writes that its replicas lack.
+    """
     if not observation.has(Trait.STOPS_REPLICATION):
         return None
     cut, name = observation.first_fault, observation.dependency
@@ -142,20 +146,20 @@ def _why_unproven(observation: Observation) -> NotMeasured | None:
     return None
 
 
-def _setting(observation: Observation, loss: losses.Loss) -> str:
-    """Returns the store's own remedy. It is of no use if all writes were lost after the kill: a caller hid their errors."""
+def _store_setting_fix(observation: Observation, loss: losses.Loss) -> str:
+    """Returns the store's own remedy, or "" if all writes were lost after the kill: then a caller hid errors."""
     delays = [mark.at - observation.fault.injected_at for wrong in loss.wrong for mark in wrong.marks]
     if min(delays) >= 0 and not (observation.has(Trait.HITS_LEADER) and max(delays) < IN_PROGRESS):
         return ""
     store = paths.service(observation.plan, loss.service)
     event: Finding = "failover" if observation.has(Trait.HITS_LEADER) else "crash"
-    if event == "crash" and power_result.has_failed(observation.result):
-        return _advice.for_unsynced(
+    if event == "crash" and power_result.had_power_failure(observation.result):
+        return _advice.advise_on_unsynced_writes(
             Store(observation.result, store.kind, store.name, by_workload=False)
         ).as_fix
     if event == "crash" and store.nodes > 1:
         return ""
     own = Store(observation.result, store.kind, store.name, by_workload=False)
     if event == "crash" and observation.fault.is_graceful:
-        return _advice.for_shutdown(own).as_fix
+        return _advice.advise_on_loss_at_shutdown(own).as_fix
     return own.advice(event).as_fix

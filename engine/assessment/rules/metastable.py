@@ -1,6 +1,10 @@
 from engine.assessment.questions import Trait
 from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule
-from engine.assessment.rules.shared.outages import still_failed, unrecovered, was_overloaded
+from engine.assessment.rules.shared.outages import (
+    describe_lasting_failure,
+    unrecovered_journeys,
+    was_overloaded,
+)
 from engine.assessment.signs import tipping
 from engine.assessment.signs.observations import Observation
 
@@ -30,9 +34,9 @@ class Metastable(Rule):
         if observation.has(Trait.RAISES_LOAD):
             if not tipping.carries_load(observation, history):
                 return NotMeasured("The application was not steady at this load", "Add capacity.")
-            return tipping.tipped_over(observation, history) or Clear()
+            return tipping.find_tipping_point(observation, history) or Clear()
         if was_overloaded(observation):
-            journeys = unrecovered(observation)
-            sentence = f"{still_failed(observation)}, and recovered only when the load stopped"
+            journeys = unrecovered_journeys(observation)
+            sentence = f"{describe_lasting_failure(observation)}, and recovered only when the load stopped"
             return Found(observation.caller(journeys[0]), sentence, journeys, share=1.0)
         return Clear() if observation.has_recovered else None

@@ -39,21 +39,23 @@ class NeedlessElection(Rule):
         if cluster is None or cluster.elections is None:
             return None
         if not network.has_needless_election(observation, cluster):
-            return network.cleared(observation)
+            return network.clear_if_long_enough(observation)
         elections = text.count(cluster.elections, "election")
         if cluster.elections_in_doubt:
-            return network.in_doubt(elections)
+            return network.gap_for_overload(elections)
         sentence = f"The cluster had {elections} {observation.circumstance}"
-        if (pause := measured.pause(observation.result)) and pause.resumed:
+        if (pause := measured.longest_write_pause(observation.result)) and pause.resumed:
             sentence += f", and writes stopped for {text.seconds(pause.duration)}"
-        parts = filter(None, [sentence, _cause(observation, cluster), _terms(observation)])
-        return network.risk(observation, cluster, ". ".join(parts))
+        parts = filter(
+            None, [sentence, _describe_election_start(observation, cluster), _describe_term_rise(observation)]
+        )
+        return network.build_risk(observation, cluster, ". ".join(parts))
 
 
-def _cause(observation: Observation, cluster: Cluster) -> str:
-    """Says only what the nodes answered, since no store reports who called an election."""
+def _describe_election_start(observation: Observation, cluster: Cluster) -> str:
+    """Says which node first gave up on the leader, by their answers. No store reports who called an election."""
     if cluster.elections == 1 and network.is_deposed_on_return(observation, cluster):
-        follower = network.follower(observation, cluster)
+        follower = network.parted_follower(observation, cluster)
         return f"{cluster.leader} lost the leader's role when {follower} could reach it again"
     first = network.first_dissent(observation, cluster, *cluster.nodes)
     if first is None or first.sees:
@@ -63,7 +65,7 @@ def _cause(observation: Observation, cluster: Cluster) -> str:
     return f"{first.node} was the first to give up on the leader {cluster.leader}"
 
 
-def _terms(observation: Observation) -> str:
+def _describe_term_rise(observation: Observation) -> str:
     claims = [view for view in observation.result.leadership if view.sees == view.node]
     before = max((view.term or 0 for view in claims if view.at <= observation.fault.injected_at), default=0)
     last = max((view.term or 0 for view in claims), default=0)

@@ -39,11 +39,11 @@ class NeedlessPause(Rule):
 
     def check_store(self, observation: Observation) -> Outcome | None:
         if observation.traits == Trait.HITS_COORDINATOR:
-            return coordinators.of_whole(observation)
+            return coordinators.check_coordinator_down(observation)
         if (cluster := network.cluster_of(observation)) is None:
             return None
         if cluster.pause is None or _pause_of_store(observation, cluster) < MIN_PAUSE:
-            return network.cleared(observation)
+            return network.clear_if_long_enough(observation)
         if not cluster.pause.resumed or network.has_needless_election(observation, cluster):
             return None  # `no-recovery` and `needless-election` report these pauses
         has_lasted = cluster.pause.start + cluster.pause.duration >= observation.end
@@ -51,17 +51,17 @@ class NeedlessPause(Rule):
             return Clear()
         waited = text.seconds(cluster.pause.duration)
         if cluster.pause.in_doubt:
-            return network.in_doubt(f"a pause of {waited}")
+            return network.gap_for_overload(f"a pause of {waited}")
         sentence = f"Writes stopped for {waited} {observation.circumstance}"
         if has_lasted and cluster.pause.start < observation.end:
             sentence += ", and resumed only after the failure had ended"
         if cluster.elections or network.first_dissent(observation, cluster, cluster.leader):
-            return network.risk(observation, cluster, sentence)
+            return network.build_risk(observation, cluster, sentence)
         usual_fix = LOOK
-        if follower := network.follower(observation, cluster):
+        if follower := network.parted_follower(observation, cluster):
             sentence += f". {cluster.leader} stayed the leader, but could not reach {follower}"
             usual_fix = failovers.DO_WITHOUT
-        return network.risk(observation, cluster, sentence, usual_fix.format(observation.dependency))
+        return network.build_risk(observation, cluster, sentence, usual_fix.format(observation.dependency))
 
 
 def _pause_of_store(observation: Observation, cluster: Cluster) -> float:

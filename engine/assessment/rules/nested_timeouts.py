@@ -41,7 +41,7 @@ class NestedTimeouts(Rule):
             journey for journey in observation.journeys if _has_failed_behind_caller(observation, journey)
         ]
         for journey in journeys:
-            attempts, took = _attempts(observation, journey), journey.under.longest or 0.0
+            attempts, took = _attempts_per_call(observation, journey), journey.under.longest or 0.0
             if attempts * timeout > LONGER * took + MIN_EXCESS:
                 service, each = (
                     observation.step.service,
@@ -60,13 +60,13 @@ class NestedTimeouts(Rule):
 
 
 def _has_failed_behind_caller(observation: Observation, journey: Seen) -> bool:
-    """Whether its requests pass another service first, and the application has ended each with an error."""
+    """Returns whether the journey's requests pass another service first, and each ended with an error."""
     under, chain = journey.under, observation.chain(journey) or []
     has_ended = under.longest is not None and under.longest < observation.duration - STILL_OPEN
     is_lasting = under.impact == FAILED and observation.is_lasting(journey)
     return len(chain) > 1 and is_lasting and has_ended and not under.timed_out
 
 
-def _attempts(observation: Observation, journey: Seen) -> int:
+def _attempts_per_call(observation: Observation, journey: Seen) -> int:
     own = calls_of(observation, journey)
     return max(1, round(own.calls / own.usual)) if own and own.calls and own.usual else 1

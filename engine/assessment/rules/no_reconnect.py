@@ -10,16 +10,16 @@ from engine.assessment.rules import RECOVERY, About, Clear, Found, History, NotM
 from engine.assessment.rules.shared import effect_rules, losses
 from engine.assessment.rules.shared.losses import Cause
 from engine.assessment.rules.shared.outages import (
-    held_back,
-    still_failed,
+    describe_lasting_failure,
+    held_back_journeys,
     time_after_rollback,
-    unrecovered,
+    unrecovered_journeys,
     was_overloaded,
 )
 from engine.assessment.rules.slow_recovery import SLOW
 from engine.assessment.signs.observations import Observation, Seen
 from engine.assessment.signs.outage_signs import back_at, is_back
-from engine.assessment.signs.sign import key
+from engine.assessment.signs.sign import finding_key
 from engine.formats import text
 from engine.judge.result_parts.journey_result import FailedRequest
 
@@ -56,37 +56,37 @@ class NoReconnect(Rule):
         return bool(observation.step.callers) and super().is_tested_by(observation)
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
-        name, by_cause = observation.dependency, losses.of(observation, history)
+        name, by_cause = observation.dependency, losses.losses_by_cause(observation, history)
         if not is_back(observation) and not observation.has_recovered:
             yield NotMeasured(
                 f"Reconnect: {name} was not back by the end of the run",
                 f"See why {name} did not start.",
                 is_inconclusive=True,
             )
-        elif unrecovered(observation) and _is_back_too_late(observation):
+        elif unrecovered_journeys(observation) and _is_back_too_late(observation):
             yield NotMeasured(
                 f"Reconnect: {name} answered only {time_after_rollback(observation)} before the end of the run",
                 f"See why {name} starts slowly.",
                 is_inconclusive=True,
             )
-        elif unrecovered(observation):
+        elif unrecovered_journeys(observation):
             if not was_overloaded(observation):
-                yield _still_failing(observation, history)
+                yield _judge_lasting_failure(observation, history)
         elif loss := by_cause.get(Cause.STOPPED):
             is_worker = paths.in_background(observation.plan, loss.service)
             idle = f": {loss.service} did no work" if is_worker else ", and no more arrived"
             sentence = f"{loss.text}{idle} {observation.afterwards}"
             if lag := diagnosis.describe_lag(observation.result, observation.fault):
                 sentence += f". {lag}"
-            found = effect_rules.found(loss.service, sentence, loss.wrong)
-            yield replace(found, fix=after_full_disk(observation) or RESUME.format(loss.service, name))
+            found = effect_rules.finding_from_marks(loss.service, sentence, loss.wrong)
+            yield replace(found, fix=fix_after_full_disk(observation) or RESUME.format(loss.service, name))
         elif Cause.CRASHED not in by_cause:
             yield Clear()
-            yield from losses.cleared(observation, by_cause)
+            yield from losses.clear_unblamed(observation, by_cause)
 
     @classmethod
     def failed_request(cls, observation: Observation, journey: Seen) -> FailedRequest | None:
-        """The error of a request that met the start of the dependency is not the one that lasts."""
+        """Returns the request to quote, unless it met the dependency's start: that error is not the lasting one."""
         failure = super().failed_request(observation, journey)
         met_start = (
             failure and observation.end <= failure.at < back_at(observation) - logged_errors.STILL_FAILING
@@ -95,18 +95,18 @@ class NoReconnect(Rule):
 
     @classmethod
     def fix_for_error(cls, error: str, service: str, dependency: str) -> str:
-        return lasting_errors.fix(error, service, dependency)
+        return lasting_errors.fix_for_error(error, service, dependency)
 
 
 def _is_back_too_late(observation: Observation) -> bool:
-    """Whether the start of the dependency used up the wait, so that a sound caller may not have tried again yet."""
+    """Returns whether the dependency's start used up the wait, so that a sound caller may not have retried yet."""
     back = back_at(observation)
     return observation.last_pass - back < min(SLOW, back - observation.end)
 
 
-def _still_failing(observation: Observation, history: History) -> Outcome:
-    """If the next run worked without a restart, its new logins or connections may be all that has changed."""
-    journeys, sentence = unrecovered(observation), still_failed(observation)
+def _judge_lasting_failure(observation: Observation, history: History) -> Outcome:
+    """Returns the finding for journeys that never recovered, or a gap if a new login may be all they needed."""
+    journeys, sentence = unrecovered_journeys(observation), describe_lasting_failure(observation)
     logging_in = {journey.name for journey in observation.plan.journeys if journey.logs_in}
     if observation.healed_idle and all(journey.name in logging_in for journey in journeys):
         reason = f"Reconnect: {text.uncapitalize(sentence)}, but worked after a new login"
@@ -117,21 +117,21 @@ def _still_failing(observation: Observation, history: History) -> Outcome:
         )
     caller = observation.caller(journeys[0])
     sentence += ", and worked later without a restart" if observation.healed_idle else ""
-    sentence += _about_calls(observation, journeys[0])
-    breaker = key(kinds.SLOW_RECOVERY, caller, observation.dependency)
+    sentence += _describe_missing_calls(observation, journeys[0])
+    breaker = finding_key(kinds.SLOW_RECOVERY, caller, observation.dependency)
     fix = AFTER_OWN_RESTART.format(caller) if caller == observation.dependency else ""
     return Found(
         caller,
         sentence,
         journeys,
         share=1.0,
-        fix=after_full_disk(observation) or fix,
+        fix=fix_after_full_disk(observation) or fix,
         is_certain=not observation.healed_idle,
-        symptom_of=(breaker,) if held_back(observation, history) else (),
+        symptom_of=(breaker,) if held_back_journeys(observation, history) else (),
     )
 
 
-def _about_calls(observation: Observation, journey: Seen) -> str:
+def _describe_missing_calls(observation: Observation, journey: Seen) -> str:
     """Returns a further sentence with its leading period, or ""."""
     caller = observation.caller(journey)
     if breakers.makes_no_call(observation, journey):
@@ -141,6 +141,6 @@ def _about_calls(observation: Observation, journey: Seen) -> str:
     return ""
 
 
-def after_full_disk(observation: Observation) -> str:
-    """Returns the fix, or "" after another fault."""
+def fix_after_full_disk(observation: Observation) -> str:
+    """Returns the fix for a service that stays broken after a full disk, or "" after another fault."""
     return AFTER_FULL_DISK.format(observation.dependency) if observation.has(Trait.FILLS_DISK) else ""

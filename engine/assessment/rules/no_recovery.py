@@ -44,7 +44,7 @@ class NoRecovery(Rule):
         result, name = observation.result, observation.dependency
         if not result.faults:
             return None
-        if nodes := power_result.restored(result.faults):
+        if nodes := power_result.restored_nodes(result.faults):
             sentence = f"{nodes} could not start again {observation.circumstance}"
             return Found(name, sentence, fix=_advice.NO_START.as_fix, is_certain=True)
         kind = paths.service(observation.plan, name).kind
@@ -87,6 +87,6 @@ def _failed_parts(result: Result) -> set[str]:
 
 
 def _takes_writes_on_busy_host(result: Result) -> bool:
-    """A read lists all test data, which keeps growing. On a busy host, such reads can time out without any fault."""
+    """Returns whether writes resumed on a busy host, where reads of all the test data can time out anyway."""
     cluster = result.cluster
     return bool(cluster and cluster.on_busy_host and (cluster.pause is None or cluster.pause.resumed))

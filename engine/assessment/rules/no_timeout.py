@@ -55,7 +55,9 @@ class NoTimeout(Rule):
         if (waited := endless_wait(observation) or _wait_until_death(observation)) is not None:
             if _has_timeout_elsewhere(observation, history, waited):
                 return NotMeasured("Timeout: the fault ended just as the calls reached their timeout")
-            journeys = worst_first([j for j in observation.journeys if _waits(observation, j, waited)])
+            journeys = worst_first(
+                [j for j in observation.journeys if _waits_for_call(observation, j, waited)]
+            )
             is_worker = not observation.on_nodes and paths.in_background(
                 observation.plan, observation.step.service
             )
@@ -65,7 +67,7 @@ class NoTimeout(Rule):
                     return NotMeasured(
                         reason, "Lower the rate, or run again on a less busy machine.", is_inconclusive=True
                     )
-                return _found(observation, journeys, waited)
+                return _build_finding(observation, journeys, waited)
         for caller in observation.step.callers:
             if stuck := crash.stuck_workers(observation, caller):
                 longest = stuck[0]["at"] - observation.fault.injected_at
@@ -84,7 +86,7 @@ class NoTimeout(Rule):
                 is_inconclusive=_is_cut_while_waiting(observation),
             )
         if observation.has(Trait.LOCKS):
-            return _after_lock(observation)
+            return _judge_locked_table(observation)
         why = why_no_wait_is_known(observation)
         if why and _is_cut_while_waiting(observation):
             return NotMeasured(
@@ -98,7 +100,7 @@ class NoTimeout(Rule):
 
 
 def _is_cut_while_waiting(observation: Observation) -> bool:
-    """Whether calls or requests still waited when a time limit ended the fault, too early to call the wait endless."""
+    """Returns whether a time limit ended the fault while calls still waited, too early to call that endless."""
     waits = [journey.under.longest for journey in observation.journeys]
     waits += [observation.calls.waiting_for] if observation.calls else []
     return observation.is_cut_before(NO_TIMEOUT) and any(
@@ -107,7 +109,7 @@ def _is_cut_while_waiting(observation: Observation) -> bool:
 
 
 def _has_timeout_elsewhere(observation: Observation, history: History, waited: float) -> bool:
-    """Whether another hang of the same calls has measured a timeout that this wait had not clearly passed."""
+    """Returns whether another hang of the same calls measured a timeout that this wait had not clearly passed."""
     calls = observation.step.service, observation.dependency
     others = (other for other in history if (other.step.service, other.dependency) == calls)
     # A connect timeout says nothing of the wait for an answer, while many clients have one timeout for both.
@@ -115,8 +117,8 @@ def _has_timeout_elsewhere(observation: Observation, history: History, waited: f
     return not _wait_until_death(observation) and any(is_within_timeout(other, waited) for other in telling)
 
 
-def _after_lock(observation: Observation) -> Outcome:
-    """No meter sees these calls, so only the passes show that the caller gave up."""
+def _judge_locked_table(observation: Observation) -> Outcome:
+    """Judges a lock by the journeys alone, since no meter sees whether the caller gave up these calls."""
     if all(journey.under.impact != FAILED for journey in observation.journeys):
         return NotMeasured(
             "Timeout: no request waited for the lock",
@@ -131,17 +133,17 @@ def _after_lock(observation: Observation) -> Outcome:
 
 
 def _wait_until_death(observation: Observation) -> float | None:
-    """A supervisor that kills a stuck process, as gunicorn does after 30 s, is no timeout of the call."""
+    """Returns how long a call waited until its process was killed, as by gunicorn. Such a kill is no timeout."""
     calls = observation.calls
     least = RESTARTED_AFTER if _is_restarted(observation) else KILLED_AFTER
     return calls.died_after if calls and not calls.gave_up and (calls.died_after or 0.0) >= least else None
 
 
 def _is_restarted(observation: Observation) -> bool:
-    return bool(liveness.restarted(observation, observation.step.service))
+    return bool(liveness.restarted_nodes(observation, observation.step.service))
 
 
-def _found(observation: Observation, journeys: list[Seen], waited: float) -> Found:
+def _build_finding(observation: Observation, journeys: list[Seen], waited: float) -> Found:
     calls, name = observation.calls, observation.dependency
     caller = observation.caller(journeys[0]) if journeys else observation.step.service
     is_connecting = calls and (calls.connecting_for or 0.0) >= NO_TIMEOUT
@@ -162,8 +164,10 @@ def _found(observation: Observation, journeys: list[Seen], waited: float) -> Fou
     )
 
 
-def _waits(observation: Observation, journey: Seen, waited: float) -> bool:
-    """A caller that answers without closing its call has a timeout. A gateway before it may answer in its place."""
+def _waits_for_call(observation: Observation, journey: Seen, waited: float) -> bool:
+    """Returns whether the journey waited for the hanging call. A caller that answers without closing its call has a
+    timeout, but a gateway before it may answer in its place.
+    """
     if 2 * (journey.under.longest or 0.0) > waited:
         return not (_gave_up(observation) and _may_have_queued(observation, journey, waited))
     is_behind_gateway = journey.under.impact == FAILED and observation.caller(journey) != journey.service
@@ -171,28 +175,28 @@ def _waits(observation: Observation, journey: Seen, waited: float) -> bool:
 
 
 def _may_have_queued(observation: Observation, journey: Seen, waited: float) -> bool:
-    """A pass that was open for less time than the call may have waited for a thread or the CPU, and not for the call."""
+    """Returns whether the pass was so much shorter than the call that it may have waited for a thread or the CPU."""
     rate = next((each.rate for each in observation.plan.journeys if each.name == journey.name), 1.0)
     as_long = min(NO_TIMEOUT, waited - FIRST_CALL - 1 / rate)
     return not journey.under.timed_out and waited / 2 < (journey.under.longest or 0.0) < as_long
 
 
 def _was_busy(observation: Observation) -> bool:
-    """Whether threads piled up while they computed, and none waited on a socket. The open calls were then abandoned."""
+    """Returns whether threads piled up while computing, and none waited on a socket: the calls were abandoned."""
     service = observation.step.service
     rows = [
         row
-        for row in logged_errors.rows(observation, "stacks", service)
+        for row in logged_errors.collected_rows(observation, "stacks", service)
         if row.get("fault") == observation.fault.id
     ]
     if not _gave_up(observation) or any(row.get("peer") for row in rows):
         return False
-    stacks = logged_errors.new(observation, "stack", service)
+    stacks = logged_errors.new_sources(observation, "stack", service)
     traces = filter(None, (stack.trace for stack in stacks if not stack.row.get("awaited")))
     innermost = (trace.frames[0] for trace in traces if trace.language in ("python", "java"))
     return any(not frame.is_own and not _BLOCKING.search(frame.function) for frame in innermost)
 
 
 def _gave_up(observation: Observation) -> bool:
-    """If so on some calls, the others may only wait for the garbage collector to close them."""
+    """Returns whether the caller gave up some calls. The others may then only wait for the garbage collector."""
     return bool(observation.calls and observation.calls.gave_up)

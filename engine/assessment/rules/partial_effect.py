@@ -40,14 +40,18 @@ class PartialEffect(Rule):
                 if effect.partial is None:
                     reason = f"Data check {effect.name} could not be compared with {effect.requires[0]}"
                     yield NotMeasured(reason, "See the run for the cause.")
-                elif not (wrong := _partial(observation, journey, effect)).number:
+                elif not (wrong := _count_partial_passes(observation, journey, effect)).number:
                     yield Clear([journey], (effect.name,))
                 elif not _is_explained_by_loss(observation, wrong):
-                    yield _found(observation, wrong)
+                    yield _build_finding(observation, wrong)
 
 
-def _partial(observation: Observation, journey: Seen, effect: EffectResult) -> effect_rules.Wrong:
-    """Beyond the marks that a result lists, the journey's counts for each fault tell the number."""
+def _count_partial_passes(
+    observation: Observation, journey: Seen, effect: EffectResult
+) -> effect_rules.Wrong:
+    """Returns the half-done passes under this question. If there are more than a result lists, the journey's counts for
+    each fault give their number.
+    """
     faults = {
         under.fault: under.partial
         for under in journey.whole.faults
@@ -60,7 +64,7 @@ def _partial(observation: Observation, journey: Seen, effect: EffectResult) -> e
 
 
 def _is_explained_by_loss(observation: Observation, wrong: effect_rules.Wrong) -> bool:
-    """A store that loses acknowledged records may have lost the pending ones too."""
+    """Returns whether a required effect lost acknowledged records. The pending ones may then be lost too."""
     lossy = [effect for effect in wrong.journey.whole.effects if effect.vanished]
     lossy += [
         each.effect for each in effect_rules.during_fault(observation, LOST) if each.journey is wrong.journey
@@ -68,9 +72,9 @@ def _is_explained_by_loss(observation: Observation, wrong: effect_rules.Wrong) -
     return any(effect.name in wrong.effect.requires for effect in lossy)
 
 
-def _found(observation: Observation, wrong: effect_rules.Wrong) -> Found:
+def _build_finding(observation: Observation, wrong: effect_rules.Wrong) -> Found:
     failed = paths.service(observation.plan, observation.dependency)
     service = failed.name if failed.depends_on else observation.caller(wrong.journey)
     sentence = f"{wrong.words.partial(wrong.number, wrong.effect.requires[0])}, {observation.circumstance}"
     directness = observation.has(Trait.UNAVAILABLE) + observation.has(Trait.REFUSES)
-    return replace(effect_rules.found(service, sentence, [wrong]), directness=directness)
+    return replace(effect_rules.finding_from_marks(service, sentence, [wrong]), directness=directness)

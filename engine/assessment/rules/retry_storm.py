@@ -5,7 +5,12 @@ from engine.assessment.plan_parts import DOWN
 from engine.assessment.questions import RETRY_AFTER, Trait
 from engine.assessment.rules import About, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.rules.shared.directness import directness_by
-from engine.assessment.signs.call_signs import calls_of, polling, rounded, spread
+from engine.assessment.signs.call_signs import (
+    calls_of,
+    polling_journeys,
+    range_if_disagreeing,
+    round_if_nearly_whole,
+)
 from engine.assessment.signs.observations import Observation, Seen, latest_of
 from engine.judge.result_parts.call_result import CallsUnderFault
 
@@ -39,7 +44,7 @@ class RetryStorm(Rule):
         if not observation.has(Trait.UNAVAILABLE) or observation.on_nodes:
             return None
         if not (calls := observation.calls) or calls.calls_per_pass is None:
-            return _uncounted(observation, history)
+            return _gap_for_uncounted_calls(observation, history)
         storms = _storms(observation)
         polled = [
             storm for storm in storms if _polls_explain(observation, storm.journey, storm.calls, storm.usual)
@@ -50,15 +55,16 @@ class RetryStorm(Rule):
         if storms:
             first = storms[0]
             instead = f" instead of {first.usual:,g}" if first.usual else ""
-            made = f"{_count(observation, first, history)} calls{instead} for each request of journey {first.journey.name}"
-        elif not (made := _loop(observation, calls)):
+            number = _format_call_count(observation, first, history)
+            made = f"{number} calls{instead} for each request of journey {first.journey.name}"
+        elif not (made := _describe_retry_loop(observation, calls)):
             return Clear()
         haste = ", without backoff" if calls.backs_off is False else ""
         if (
             observation.has(Trait.THROTTLES)
             and paths.service(observation.plan, observation.dependency).kind == "http"
         ):
-            if not _is_hasty(observation, calls, storms):
+            if not _ignores_retry_after(observation, calls, storms):
                 return Clear()
             haste = ", ignoring Retry-After"
         return Found(
@@ -89,21 +95,21 @@ def _storms(observation: Observation) -> list[_Storm]:
 
 
 def _polls_explain(observation: Observation, journey: Seen, calls: float, usual: float | None) -> bool:
-    """Whether the polls of the longest pass could have made that many calls without a retry."""
-    if journey.name not in polling(observation):
+    """Returns whether the polls of the longest pass could have made that many calls without a retry."""
+    if journey.name not in polling_journeys(observation):
         return False
     return calls <= (MAX_ATTEMPTS + (journey.under.longest or 0.0) + QUICK_POLLS) * max(usual or 0.0, 1.0)
 
 
 def _is_loop_of_polls(observation: Observation, calls: CallsUnderFault) -> bool:
-    return bool(_loop(observation, calls)) and any(
+    return bool(_describe_retry_loop(observation, calls)) and any(
         _polls_explain(observation, journey, calls.calls_per_pass or 0.0, calls.usual_calls_per_pass)
         for journey in observation.journeys
     )
 
 
-def _is_hasty(observation: Observation, calls: CallsUnderFault, storms: list[_Storm]) -> bool:
-    """Whether no pass lasted long enough to have waited as told before each of its retries."""
+def _ignores_retry_after(observation: Observation, calls: CallsUnderFault, storms: list[_Storm]) -> bool:
+    """Returns whether no pass lasted long enough to have waited as told before each of its retries."""
     made, usual = (
         (storms[0].calls, storms[0].usual) if storms else (calls.calls_per_pass, calls.usual_calls_per_pass)
     )
@@ -112,18 +118,20 @@ def _is_hasty(observation: Observation, calls: CallsUnderFault, storms: list[_St
     return 2 * longest < retries * RETRY_AFTER
 
 
-def _count(observation: Observation, storm: _Storm, history: History) -> str:
-    """`16`, or `10 to 16` where the runs of this question disagree."""
+def _format_call_count(observation: Observation, storm: _Storm, history: History) -> str:
+    """Returns `16`, or `10 to 16` where the runs of this question disagree."""
     repeats = (other for other in history if other.again == observation.again)
     counts = [
         each.calls for other in repeats for each in _storms(other) if each.journey.name == storm.journey.name
     ]
-    figures = spread(map(rounded, counts)) or [rounded(storm.calls) or 0.0]
+    figures = range_if_disagreeing(map(round_if_nearly_whole, counts)) or [
+        round_if_nearly_whole(storm.calls) or 0.0
+    ]
     return " to ".join(f"{count:,g}" for count in figures)
 
 
-def _uncounted(observation: Observation, history: History) -> NotMeasured | None:
-    """Returns None where another fault has counted the same calls."""
+def _gap_for_uncounted_calls(observation: Observation, history: History) -> NotMeasured | None:
+    """Returns a gap for calls that could not be counted, or None if another fault has counted them."""
     call = observation.step.service, observation.dependency
     others = [
         o for o in latest_of(history) if (o.step.service, o.dependency) == call and o.has(Trait.UNAVAILABLE)
@@ -134,8 +142,8 @@ def _uncounted(observation: Observation, history: History) -> NotMeasured | None
     return NotMeasured(reason, f"{observation.more_passes}.", place=(*call, DOWN))
 
 
-def _loop(observation: Observation, calls: CallsUnderFault) -> str:
-    """Retries that belong to no single pass, in words; "" where they are few."""
+def _describe_retry_loop(observation: Observation, calls: CallsUnderFault) -> str:
+    """Describes the retries that belong to no single pass, or returns "" if they are few."""
     now, usual = calls.calls_per_pass or 0.0, max(calls.usual_calls_per_pass or 0.0, 1.0)
     rate = calls.calls / max(observation.duration, 1.0)
     in_background = paths.in_background(observation.plan, observation.step.service)

@@ -42,7 +42,7 @@ class SingleNodeUrl(Rule):
         if not clients.on_url:
             return Clear()
         if clients.url_worked:
-            happened = _what_happened(clients, observation)
+            happened = _describe_url_client(clients, observation)
         elif observation.has(Trait.KILLS) and observation.has(Trait.HITS_LEADER):  # one row tells it for all
             happened = "could not write, even before the failure"
         else:
@@ -58,8 +58,8 @@ class SingleNodeUrl(Rule):
         )
 
 
-def _what_happened(clients: ApplicationClients, observation: Observation) -> str:
-    """Returns "" if that client fared no worse than the test clients."""
+def _describe_url_client(clients: ApplicationClients, observation: Observation) -> str:
+    """Says what the client on the URL lost or missed, or returns "" if it did as well as the test clients."""
     assert clients.on_url
     parts, pause = [], clients.on_url.pause
     has_others_lost = observation.result.operations and observation.result.operations.lost

@@ -6,7 +6,7 @@ from engine.assessment.rules.shared import coordinators, failovers
 from engine.assessment.rules.shared.outages import optional_call, time_after_rollback
 from engine.assessment.signs.observations import Observation, Seen
 from engine.assessment.signs.outage_signs import is_back
-from engine.assessment.signs.sign import failures, named, worst_first
+from engine.assessment.signs.sign import describe_failures, name_journeys, worst_first
 from engine.formats import text
 from engine.judge.result_parts.journey_result import FAILED
 
@@ -37,7 +37,7 @@ class SinglePoint(Rule):
 
     def check_store(self, observation: Observation) -> Outcome | None:
         if observation.has(Trait.NEEDS_FAILOVER):
-            return failovers.check(observation)
+            return failovers.check_failover(observation)
         is_quick_restart = observation.has(Trait.KILLS) and observation.has(Trait.HITS_LEADER)
         return failovers.check_quick_restart(observation) if is_quick_restart else None
 
@@ -51,9 +51,9 @@ class SinglePoint(Rule):
             if j.under.impact == FAILED and not optional_call(observation, j)
         ]
         if is_frozen:
-            return _frozen_node(observation, hit)
+            return _judge_frozen_node(observation, hit)
         if paths.service(observation.plan, observation.dependency).nodes == 1:
-            return _only_node(observation, hit) if hit else Clear()
+            return _risk_of_only_node(observation, hit) if hit else Clear()
         if why := why_no_failover_is_known(observation):
             return (
                 NotMeasured(why, "Allow longer faults.", is_inconclusive=bool(hit and observation.cut_after))
@@ -61,31 +61,33 @@ class SinglePoint(Rule):
                 else None
             )
         journeys = [journey for journey in hit if _failed_to_the_end(observation, journey)]
-        return _no_failover(observation, journeys) if journeys else Clear()
+        return _finding_for_no_failover(observation, journeys) if journeys else Clear()
 
 
-def _only_node(observation: Observation, journeys: list[Seen]) -> Found:
+def _risk_of_only_node(observation: Observation, journeys: list[Seen]) -> Found:
     name, is_kill = observation.dependency, observation.has(Trait.KILLS)
     outage = max(j.under.time_to_recover_from_injected or observation.duration for j in journeys)
     what = (
-        _stayed_down(observation, journeys)
-        or f"stopped {_who(observation, journeys)} for {text.seconds(outage)}"
+        _describe_staying_down(observation, journeys)
+        or f"stopped {_name_journeys(observation, journeys)} for {text.seconds(outage)}"
     )
     sentence = f"{_verb(observation) if is_kill else 'Restarting'} the only node of {name} {what}"
     return Found(name, sentence, journeys, is_risk=True, directness=is_kill)
 
 
-def _no_failover(observation: Observation, journeys: list[Seen]) -> Found:
+def _finding_for_no_failover(observation: Observation, journeys: list[Seen]) -> Found:
     name, node = observation.dependency, "the leader" if observation.has(Trait.HITS_LEADER) else "one node"
-    what = f"failed {failures(journeys)}, with no failover in {text.seconds(observation.duration)}"
+    what = f"failed {describe_failures(journeys)}, with no failover in {text.seconds(observation.duration)}"
     fix = f"Make the failover of {name} automatic, and give its callers the addresses of all nodes."
     if although := _despite_election(observation):
-        what = f"failed {failures(journeys)}, {although}"
+        what = f"failed {describe_failures(journeys)}, {although}"
         fix = (
             f"Make the callers of {name} follow a failover: "
             "give them every node's address, or one that always points to the leader."
         )
-    sentence = f"{_verb(observation)} {node} of {name} {_stayed_down(observation, journeys) or what}"
+    sentence = (
+        f"{_verb(observation)} {node} of {name} {_describe_staying_down(observation, journeys) or what}"
+    )
     return Found(name, sentence, journeys, fix=fix, directness=1)
 
 
@@ -99,7 +101,7 @@ def _despite_election(observation: Observation) -> str:
     return f"although another node was the leader after {text.seconds(elected[0] - start)}" if elected else ""
 
 
-def _frozen_leader(observation: Observation, journeys: list[Seen]) -> Found:
+def _finding_for_frozen_leader(observation: Observation, journeys: list[Seen]) -> Found:
     service = paths.service(observation.plan, observation.dependency)
     store = advice.Store(observation.result, service.kind, service.name, by_workload=False)
     if not (outcome := _despite_election(observation)):
@@ -109,12 +111,12 @@ def _frozen_leader(observation: Observation, journeys: list[Seen]) -> Found:
         fix = delay.advice.as_fix
     else:
         fix = advice.outage.WITH_TIMEOUT
-    sentence = f"Freezing the leader of {service.name} failed {failures(journeys)}, {outcome}"
+    sentence = f"Freezing the leader of {service.name} failed {describe_failures(journeys)}, {outcome}"
     return Found(service.name, sentence, journeys, fix=fix)
 
 
-def _frozen_node(observation: Observation, hit: list[Seen]) -> Outcome:
-    """The fault ends before its limit once the journeys do without the node."""
+def _judge_frozen_node(observation: Observation, hit: list[Seen]) -> Outcome:
+    """Judges a frozen node. The fault reaches its limit only if the journeys never do without the node."""
     name, lasted = observation.dependency, text.seconds(observation.duration)
     is_waiting = any(2 * (j.under.longest or 0.0) > observation.duration for j in observation.journeys)
     if observation.cut_after is None or not (hit or is_waiting):
@@ -129,7 +131,7 @@ def _frozen_node(observation: Observation, hit: list[Seen]) -> Outcome:
         reason = f"Few requests failed, but the journeys were not steady after {lasted} with a frozen node"
         return NotMeasured(reason, "If requests were still waiting, lower the `timeout` of the journeys.")
     if observation.has(Trait.HITS_LEADER):
-        return _frozen_leader(observation, journeys)
+        return _finding_for_frozen_leader(observation, journeys)
     caller = observation.caller(journeys[0])
     fix = (
         f"Make {'the balancer' if caller == name else caller} stop waiting for a node of {name} that gives no answer: "
@@ -137,7 +139,9 @@ def _frozen_node(observation: Observation, hit: list[Seen]) -> Outcome:
     )
     if paths.in_background(observation.plan, name):
         fix = f"Let the nodes of {name} take jobs from one queue. Make job locks expire, so that another node can take over."
-    sentence = f"Freezing one node of {name} failed {failures(journeys)}, with no failover in {lasted}"
+    sentence = (
+        f"Freezing one node of {name} failed {describe_failures(journeys)}, with no failover in {lasted}"
+    )
     return Found(name, sentence, journeys, fix=fix)
 
 
@@ -145,19 +149,21 @@ def _verb(observation: Observation) -> str:
     return "Deleting" if observation.is_deletion else "Killing"
 
 
-def _who(observation: Observation, journeys: list[Seen]) -> str:
-    return "all journeys" if len(journeys) == len(observation.journeys) > 1 else named(journeys)
+def _name_journeys(observation: Observation, journeys: list[Seen]) -> str:
+    return "all journeys" if len(journeys) == len(observation.journeys) > 1 else name_journeys(journeys)
 
 
-def _stayed_down(observation: Observation, journeys: list[Seen]) -> str:
+def _describe_staying_down(observation: Observation, journeys: list[Seen]) -> str:
     if is_back(observation) or all(journey.under.recovered for journey in journeys):
         return ""
     since = "the rollback" if observation.fault.healed_at else "the rollback began"
-    return f"stopped {_who(observation, journeys)}, still {time_after_rollback(observation)} after {since}"
+    return f"stopped {_name_journeys(observation, journeys)}, still {time_after_rollback(observation)} after {since}"
 
 
 def _failed_to_the_end(observation: Observation, journey: Seen) -> bool:
-    """A kill ends soon after a failover, so even one that succeeds takes most of the fault's time."""
+    """Returns whether the journey failed until the rollback. Its share of failures can't tell, since a kill ends soon
+    after a failover.
+    """
     return observation.is_lasting(journey) and any(
         o.start < observation.end and (o.end is None or o.end > observation.end - LAST_PASSES)
         for o in journey.outages
@@ -170,7 +176,7 @@ def can_tell_failover(seen: Observation) -> bool:
 
 
 def why_no_failover_is_known(seen: Observation) -> str:
-    """Of a killed node among several: "" unless journeys failed until a rollback that came too soon to tell."""
+    """Returns a sentence if journeys failed until a rollback that came too soon for a failover, or else ""."""
     if can_tell_failover(seen) or not any(_failed_to_the_end(seen, j) for j in seen.journeys):
         return ""
     return f"Journeys failed until the node was back after {text.seconds(seen.duration)}, too soon for a failover"

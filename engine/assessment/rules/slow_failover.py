@@ -6,7 +6,7 @@ from engine.assessment.questions import Trait
 from engine.assessment.rules import About, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.rules.single_point import can_tell_failover
 from engine.assessment.signs.observations import Observation
-from engine.assessment.signs.sign import named, worst_first
+from engine.assessment.signs.sign import name_journeys, worst_first
 from engine.formats import text
 
 SLOW = 25.0  # seconds
@@ -37,7 +37,7 @@ class SlowFailover(Rule):
         fails_over = observation.traits & (Trait.NEEDS_FAILOVER | Trait.ROLLS | Trait.DELETES)
         if not (observation.has(Trait.HANDS_OVER) or (fails_over and service.nodes > 1)):
             return None
-        pause = measured.pause(result)
+        pause = measured.longest_write_pause(result)
         if pause and observation.has(Trait.DELETES):  # the rollback of a deletion ends no pause
             pause = pause._replace(after_rollback=None)
         if pause is None or (pause.resumed and pause.duration < SLOW and pause.after_rollback is None):
@@ -46,7 +46,9 @@ class SlowFailover(Rule):
             return None  # no failover ended the pause, which other rules report
         if pause.in_doubt:
             return NotMeasured(f"Failover time: {result.doubt}", "Assess again on a less busy host.")
-        advice = _advice.for_slow_failover(_advice.Store(result, service.kind), result.faults, pause.duration)
+        advice = _advice.advise_on_slow_failover(
+            _advice.Store(result, service.kind), result.faults, pause.duration
+        )
         sentence = f"Writes stopped for {text.seconds(pause.duration)} {observation.circumstance}"
         return Found(
             service.name,
@@ -54,7 +56,7 @@ class SlowFailover(Rule):
             fix=advice.as_fix,
             is_risk=True,
             directness=round(pause.duration),
-            suffix=_suffix(observation),
+            suffix=_key_suffix(observation),
         )
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
@@ -75,7 +77,7 @@ class SlowFailover(Rule):
         if longest < SLOW:
             return Clear()
         journeys = worst_first([journey for journey in observation.journeys if outages[journey.name] >= SLOW])
-        who = text.capitalize(named(journeys))
+        who = text.capitalize(name_journeys(journeys))
         sentence = f"{who} failed for {text.seconds(longest)} {observation.circumstance}"
         store = _advice.Store(observation.result, service.kind, service.name, by_workload=False)
         if delay := _advice.outage.delay_under(store, observation.fault):
@@ -83,7 +85,7 @@ class SlowFailover(Rule):
             return Found(service.name, sentence, journeys, fix=delay.advice.as_fix, is_risk=True)
         if not observation.has(Trait.KILLS):
             return None  # the journeys may have waited on old connections, and not for the failover
-        fix = _advice.for_slow_failover(store, [observation.fault], longest).as_fix
+        fix = _advice.advise_on_slow_failover(store, [observation.fault], longest).as_fix
         is_known = service.failover_setting and not managers.is_of_one_setup(
             service.kind, service.failover_setting
         )
@@ -92,9 +94,9 @@ class SlowFailover(Rule):
         return Found(service.name, f"{sentence}, until the failover", journeys, fix=fix, is_risk=True)
 
 
-def _suffix(observation: Observation) -> str:
-    """Only a plan that deletes a pod has two findings to tell apart."""
+def _key_suffix(observation: Observation) -> str:
+    """Returns the end of the key. Only a plan that deletes a pod has two findings to tell apart."""
     if observation.has(Trait.DELETES):
         return ":in-deletion"
-    asked = (questions.named(name) for step in observation.plan.steps for name in step.asked)
+    asked = (questions.get_question(name) for step in observation.plan.steps for name in step.asked)
     return ":in-failover" if any(Trait.DELETES in question.traits for question in asked) else ""

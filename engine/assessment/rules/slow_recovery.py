@@ -4,11 +4,11 @@ from engine.assessment.diagnosis import breakers
 from engine.assessment.questions import Trait
 from engine.assessment.rules import RECOVERY, About, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.rules.shared.directness import directness_by
-from engine.assessment.rules.shared.outages import held_back, still_failed
+from engine.assessment.rules.shared.outages import describe_lasting_failure, held_back_journeys
 from engine.assessment.rules.slow_failover import SLOW as SLOW_FAILOVER
 from engine.assessment.signs.observations import Observation, Seen, probes_of
 from engine.assessment.signs.outage_signs import back_at, is_back
-from engine.assessment.signs.sign import key, named
+from engine.assessment.signs.sign import finding_key, name_journeys
 from engine.formats import text
 
 SLOW = 12.0  # seconds: above the 10 s of nginx's fail_timeout and of many circuit breakers
@@ -50,14 +50,14 @@ class SlowRecovery(Rule):
 
     def check_store(self, observation: Observation) -> Outcome | None:
         result, name = observation.result, observation.dependency
-        pause = measured.pause(result)
+        pause = measured.longest_write_pause(result)
         if not result.faults or (pause and not pause.resumed):
             return None  # `no-recovery` reports writes that did not resume
         if pause is None or observation.has(Trait.DELETES):  # `slow-failover` judges a deletion
             return Clear()
         if pause.after_rollback is not None:
             waited = pause.after_rollback
-            how_long = f"until {text.seconds(waited)} after {measured.ending(observation.question)}"
+            how_long = f"until {text.seconds(waited)} after {measured.name_rollback(observation.question)}"
         elif observation.traits & (Trait.NEEDS_FAILOVER | Trait.ROLLS | Trait.HANDS_OVER | Trait.STALLS_DISK):
             return Clear()  # `slow-failover` judges this pause
         elif observation.has(Trait.SPARES_LEADER):
@@ -78,10 +78,10 @@ class SlowRecovery(Rule):
         if not (observation.step.callers and is_back(observation)):
             return None
         if not observation.has_recovered:
-            return _of_open_breaker(observation, history)
+            return _find_open_breaker(observation, history)
         if observation.has(Trait.SILENCES_OPEN):  # TCP's own backoff may outlast the rollback
             return None
-        delays = {journey.name: _delay(observation, journey) for journey in observation.journeys}
+        delays = {journey.name: _recovery_delay(observation, journey) for journey in observation.journeys}
         late = sorted(
             (j for j in observation.journeys if delays[j.name] > SLOW), key=lambda j: -delays[j.name]
         )
@@ -93,34 +93,41 @@ class SlowRecovery(Rule):
             return NotMeasured(
                 why, f"Give {name} a health page or a login, and remove its `port_only` setting."
             )
+        delay = text.seconds(delays[late[0].name])
         return Found(
             caller,
-            f"{text.capitalize(named(late))} still failed for {text.seconds(delays[late[0].name])} {observation.afterwards}",
+            f"{text.capitalize(name_journeys(late))} still failed for {delay} {observation.afterwards}",
             late,
             # Calls without a timeout, or their retries, leave a backlog.
-            symptom_of=tuple(key(kind, caller, name) for kind in (kinds.NO_TIMEOUT, kinds.RETRY_STORM)),
+            symptom_of=tuple(
+                finding_key(kind, caller, name) for kind in (kinds.NO_TIMEOUT, kinds.RETRY_STORM)
+            ),
             directness=directness_by(not observation.has(Trait.WAITS), not observation.on_nodes),
         )
 
 
-def _of_open_breaker(observation: Observation, history: History) -> Found | None:
-    journeys = held_back(observation, history)
+def _find_open_breaker(observation: Observation, history: History) -> Found | None:
+    journeys = held_back_journeys(observation, history)
     if not journeys or observation.last_pass - back_at(observation) <= SLOW:
         return None
     caller, name = observation.caller(journeys[0]), observation.dependency
-    why = f". {breakers.sentence(caller, name)}" if breakers.makes_no_call(observation, journeys[0]) else ""
+    why = (
+        f". {breakers.describe_open_breaker(caller, name)}"
+        if breakers.makes_no_call(observation, journeys[0])
+        else ""
+    )
     return Found(
         caller,
-        still_failed(observation) + why,
+        describe_lasting_failure(observation) + why,
         journeys,
         share=1.0,
         is_certain=True,
-        symptom_of=(key("leak", caller, name), key(kinds.BACKGROUND_STOPPED, caller, name)),
+        symptom_of=(finding_key("leak", caller, name), finding_key(kinds.BACKGROUND_STOPPED, caller, name)),
         directness=4 if why else 3,
     )
 
 
-def _delay(observation: Observation, journey: Seen) -> float:
+def _recovery_delay(observation: Observation, journey: Seen) -> float:
     """Returns the seconds of the recovery after the dependency passed its own checks again."""
     healed = observation.fault.healed_at or observation.end
     recovered = healed + (journey.under.time_to_recover_from_healed or 0.0)

@@ -1,7 +1,7 @@
 from engine.assessment.questions import Trait
 from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.signs.observations import Observation
-from engine.assessment.signs.sign import named, worst_first
+from engine.assessment.signs.sign import name_journeys, worst_first
 from engine.formats.text import capitalize
 
 KEPT = 32.0  # seconds: above the 30 s for which the JVM keeps an address
@@ -46,5 +46,5 @@ class StaleAddress(Rule):
             f"{caller} called the old address of {observation.dependency} for {int(observation.duration)} s, "
             "and never looked its name up again"
         )
-        sentence += f". {capitalize(named(failing))} kept failing" if failing else ""
+        sentence += f". {capitalize(name_journeys(failing))} kept failing" if failing else ""
         return Found(caller, sentence, failing, is_certain=True)

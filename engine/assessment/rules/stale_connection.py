@@ -8,10 +8,10 @@ from engine.assessment.questions import Trait
 from engine.assessment.rules import OUTAGE, About, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.signs.call_signs import NO_TIMEOUT
 from engine.assessment.signs.observations import Observation
-from engine.assessment.signs.sign import failures, key, worst_first
+from engine.assessment.signs.sign import describe_failures, finding_key, worst_first
 from engine.formats import text
 from engine.judge.result_parts.call_result import DeadConnections
-from engine.kinds import of as kind_of
+from engine.kinds import facts_of as kind_of
 
 FAILURES_EACH = 2  # of one stale connection: some clients notice only at their second error
 CONFIRMING = "idle-reset"  # the question
@@ -54,29 +54,31 @@ class StaleConnection(Rule):
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
         if not observation.has(Trait.BREAKS_CONNECTIONS):
-            return _after_own_reset(observation, history)
+            return _gap_after_own_reset(observation, history)
         if not observation.has_recovered:
             return None
         if observation.hit_nothing:
             return Clear()
         if not observation.has(Trait.SILENCES_OPEN):
-            return _ending_in(AFTER_RESET, _after_reset(observation))
+            return _add_key_suffix(AFTER_RESET, _judge_reset_connections(observation))
         if not (dead := observation.calls and observation.calls.dead):
             return NotMeasured("Stale connections: the caller's sockets were not seen")
-        return _ending_in(AFTER_SILENCE, _after_silence(observation, dead))
+        return _add_key_suffix(AFTER_SILENCE, _judge_silent_connections(observation, dead))
 
     @classmethod
     def leaves_no_error(cls, observation: Observation) -> bool:
-        """A listener on a dead connection gets no error, and a library's check of that connection would hang too."""
+        """Returns True for silenced connections: a listener gets no error, and a library's check would hang too."""
         return observation.has(Trait.SILENCES_OPEN)
 
 
-def _ending_in(suffix: str, outcome: Outcome) -> Outcome:
+def _add_key_suffix(suffix: str, outcome: Outcome) -> Outcome:
     return replace(outcome, suffix=suffix) if isinstance(outcome, Found) else outcome
 
 
-def _after_own_reset(observation: Observation, history: History) -> NotMeasured | None:
-    """Passes that failed before the baseline are no proof: a delayed reconnect looks the same there."""
+def _gap_after_own_reset(observation: Observation, history: History) -> NotMeasured | None:
+    """Returns a gap if requests failed after chaosboard's own reset before the baseline. That is no proof, since a
+    delayed reconnect looks the same there.
+    """
     load, call = observation.result.own_load, (observation.step.service, observation.dependency)
     asked = {(o.step.service, o.dependency) for o in history if o.question == CONFIRMING}
     is_asked = call in asked or (observation.on_nodes and any(name == call[1] for _, name in asked))
@@ -90,11 +92,11 @@ def _after_own_reset(observation: Observation, history: History) -> NotMeasured 
     )
 
 
-def _after_reset(observation: Observation) -> Outcome:
+def _judge_reset_connections(observation: Observation) -> Outcome:
     journeys = worst_first([journey for journey in observation.journeys if journey.failed])
     passes = sum(journey.failed for journey in journeys) if observation.plan.journeys else 0
-    if not (failed := passes + _failed_checks(observation)):
-        return _in_background(observation) or Clear()
+    if not (failed := passes + _count_failed_checks(observation)):
+        return _find_background_failure(observation) or Clear()
     if (hits := observation.fault.connections_hit) and failed > FAILURES_EACH * hits:
         return NotMeasured(
             "Stale connections: more requests failed than these explain, as with a delayed reconnect"
@@ -102,7 +104,9 @@ def _after_reset(observation: Observation) -> Outcome:
     requests = text.count(failed, "request" if passes else "health check")
     caller = observation.caller((journeys or observation.journeys)[0])
     # In a second run, other workers may take all requests, and never meet a reset connection.
-    is_explained = any(_BROKEN.search(log.row["text"]) for log in _errors(observation, caller))
+    is_explained = any(
+        _BROKEN.search(log.row["text"]) for log in _idle_connection_errors(observation, caller)
+    )
     return Found(
         caller,
         f"{requests} failed after {observation.dependency} was back, on connections that broke while idle",
@@ -112,24 +116,26 @@ def _after_reset(observation: Observation) -> Outcome:
     )
 
 
-def _in_background(observation: Observation) -> Found | None:
-    """A loop with a connection of its own may fail once and connect again. That harms no request."""
+def _find_background_failure(observation: Observation) -> Found | None:
+    """Returns a finding if a background call failed on a connection that requests share. A loop with its own connection
+    may fail once and reconnect, which harms no request.
+    """
     name = observation.dependency
     for caller in observation.step.callers:
         if paths.in_background(observation.plan, caller):  # a worker may have been in the middle of a job
             continue
-        errors = _errors(observation, caller)
+        errors = _idle_connection_errors(observation, caller)
         if errors and (_emptied_pool(observation, errors) or _used_up_connections(observation, errors)):
             sentence = f"A background call of {caller} failed after {name} was back, on a connection that broke while idle"
             return Found(caller, sentence, directness=1)
     return None
 
 
-def _errors(observation: Observation, caller: str) -> list[logged_errors.Source]:
-    """The logged errors of calls that may have failed on an idle connection."""
+def _idle_connection_errors(observation: Observation, caller: str) -> list[logged_errors.Source]:
+    """Returns the logged errors of calls that may have failed on an idle connection."""
     return [
         log
-        for log in logged_errors.logs(observation, caller)
+        for log in logged_errors.new_logs(observation, caller)
         if log.row["level"] == "error"
         and not (
             _was_in_use(observation, log) or _WARNING.match(log.row["text"]) or _CHECK.search(log.row["text"])
@@ -138,20 +144,20 @@ def _errors(observation: Observation, caller: str) -> list[logged_errors.Source]
 
 
 def _was_in_use(observation: Observation, log: logged_errors.Source) -> bool:
-    """Where calls take long, an error right after the reset is that of a call under way."""
+    """Returns whether the error came right after the reset while calls took long, so that one was under way."""
     longest = (observation.calls and observation.calls.longest_wait) or 0.0
     return bool(log.row["at"] - observation.fault.injected_at < AT_ONCE < longest)
 
 
 def _emptied_pool(observation: Observation, errors: list[logged_errors.Source]) -> bool:
-    """Whether a pool handed out a dead connection and then discarded all, so that no request met one."""
+    """Returns whether a pool handed out a dead connection and then discarded all, so that no request met one."""
     kind = paths.service(observation.plan, observation.dependency).kind
     recognized = (libraries.recognize(kind, [log.row["text"]]) for log in errors if not log.is_of_library)
     return any(library and library.empties_pool for library in recognized)
 
 
 def _used_up_connections(observation: Observation, errors: list[logged_errors.Source]) -> bool:
-    """Whether a call failed on each connection, although requests open none of their own.
+    """Returns whether a call failed on each connection, although requests open none of their own.
 
     An error without a frame of the application may be a pool's notice. A broker's client notices a reset as it listens.
     """
@@ -164,7 +170,7 @@ def _used_up_connections(observation: Observation, errors: list[logged_errors.So
     )
 
 
-def _failed_checks(observation: Observation) -> int:
+def _count_failed_checks(observation: Observation) -> int:
     """Counts one for each outage of the probe with the most: a gateway's check may only repeat another."""
     start, result = observation.fault.injected_at, observation.result
     probes = (
@@ -173,7 +179,7 @@ def _failed_checks(observation: Observation) -> int:
     return max((sum(start <= o.start < observation.end for o in p.outages) for p in probes), default=0)
 
 
-def _after_silence(observation: Observation, dead: DeadConnections) -> Outcome:
+def _judge_silent_connections(observation: Observation, dead: DeadConnections) -> Outcome:
     caller, name = call = observation.step.service, observation.dependency
     failing = worst_first([j for j in observation.journeys if j.failed > FAILURES_EACH * dead.count])
     waiting = worst_first([j for j in observation.journeys if j.under.timed_out])
@@ -185,15 +191,17 @@ def _after_silence(observation: Observation, dead: DeadConnections) -> Outcome:
         verb, journeys = "kept using" if reused >= NO_TIMEOUT else "waited on", failing or waiting
         return Found(
             caller,
-            f"{caller} {verb} a dead connection to {name} for {int(waited)} s, and {failures(journeys)} failed",
+            f"{caller} {verb} a dead connection to {name} for {int(waited)} s, and {describe_failures(journeys)} failed",
             journeys,
             fix=DISCARD.format(*call),
             is_certain=True,
-            symptom_of=(key(kinds.NO_TIMEOUT, *call),),
+            symptom_of=(finding_key(kinds.NO_TIMEOUT, *call),),
         )
     if listened >= NO_TIMEOUT:
         sentence = f"{caller} missed messages of {name} for {int(listened)} s on a dead connection, with no ping or keepalive"
-        return Found(caller, sentence, fix=LISTEN.format(*call), symptom_of=(key(kinds.NO_TIMEOUT, *call),))
+        return Found(
+            caller, sentence, fix=LISTEN.format(*call), symptom_of=(finding_key(kinds.NO_TIMEOUT, *call),)
+        )
     if listened or waited > (dead.discarded_after or 0.0):
         reason = f"Stale connections: the fault ended after a wait of {text.seconds(max(listened, waited))}"
         is_cut = observation.is_cut_before(NO_TIMEOUT)

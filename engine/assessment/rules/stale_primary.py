@@ -6,11 +6,11 @@ from engine.assessment.advice import lasting_errors
 from engine.assessment.finding_evidence import logged_errors
 from engine.assessment.questions import Trait
 from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule
-from engine.assessment.rules.shared.outages import still_failed, unrecovered
+from engine.assessment.rules.shared.outages import describe_lasting_failure, unrecovered_journeys
 from engine.assessment.rules.slow_recovery import SLOW
 from engine.assessment.signs.observations import Observation
 from engine.assessment.signs.outage_signs import is_back
-from engine.assessment.signs.sign import named, worst_first
+from engine.assessment.signs.sign import name_journeys, worst_first
 from engine.formats import text
 
 CLOSE = "Make {service} close a connection to {dependency} when a write is refused as read-only"
@@ -46,21 +46,23 @@ class StalePrimary(Rule):
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         may_fail_over = observation.traits & (Trait.ENDS_NODE | Trait.HITS_LEADER)  # as in a restart too
         if observation.on_nodes and may_fail_over:
-            yield from _after_failover(observation, history)
+            yield from _judge_after_failover(observation, history)
         elif observation.has(Trait.DEMOTES) and not observation.hit_nothing:
-            yield from _after_refusal(observation)
+            yield from _judge_refused_writes(observation)
 
 
 def _fix(observation: Observation, caller: str) -> str:
     """Returns the rule's fix with the error that this store sends."""
     store = paths.service(observation.plan, observation.dependency)
-    error = kinds.of(store.kind)._read_only_error
+    error = kinds.facts_of(store.kind)._read_only_error
     close = CLOSE.format(service=caller, dependency=store.name)
     return (f"{close}, with {error}" if error else close) + LIMIT_LIFETIME
 
 
-def _after_refusal(observation: Observation) -> Iterator[Outcome]:
-    """The rollback resets the read-only connections. A caller that fails even then has another weakness."""
+def _judge_refused_writes(observation: Observation) -> Iterator[Outcome]:
+    """Judges whether the caller replaced its read-only connections. The rollback resets them, so a caller that fails even
+    then has another weakness.
+    """
     store = paths.service(observation.plan, observation.dependency)
     kept, still_open = observation.figure("kept"), observation.figure("open")
     failing = worst_first([journey for journey in observation.journeys if observation.is_lasting(journey)])
@@ -80,7 +82,7 @@ def _after_refusal(observation: Observation) -> Iterator[Outcome]:
     elif number := kept or still_open:
         sentence = (
             f"{caller} kept {text.count(number, 'read-only connection')} for {int(observation.duration)} s, "
-            f"while new ones to {store.name} could write. {text.capitalize(named(failing))} kept failing"
+            f"while new ones to {store.name} could write. {text.capitalize(name_journeys(failing))} kept failing"
         )
         is_risk = store.nodes == 1 and store.has_driver
         yield Found(
@@ -88,12 +90,14 @@ def _after_refusal(observation: Observation) -> Iterator[Outcome]:
         )
 
 
-def _after_failover(observation: Observation, history: History) -> Iterator[Outcome]:
-    """A caller that has reconnected after other faults fails only because the old leader still answers."""
+def _judge_after_failover(observation: Observation, history: History) -> Iterator[Outcome]:
+    """Finds a caller whose writes stay on the old leader: it logs read-only errors, or has reconnected after other
+    faults.
+    """
     is_meant, store = observation.has(Trait.DEMOTES), paths.service(observation.plan, observation.dependency)
     if not is_back(observation) or not (is_meant or store.nodes > 1):
         return
-    if not (journeys := unrecovered(observation)):
+    if not (journeys := unrecovered_journeys(observation)):
         if is_meant:
             yield Clear()
         return
@@ -102,11 +106,9 @@ def _after_failover(observation: Observation, history: History) -> Iterator[Outc
         other.dependency == observation.dependency and other.has(Trait.ENDS_NODE) and other.has_recovered
         for other in history
     )
-    logged = logged_errors.lasting(observation, logged_errors.logs(observation, caller))
+    logged = logged_errors.lasting_logs(observation, logged_errors.new_logs(observation, caller))
     if has_reconnected or any(lasting_errors.READ_ONLY.search(log.row["text"]) for log in logged):
-        sentence = (
-            f"{still_failed(observation)} with a new leader: the writes of {caller} stayed on the old one"
-        )
+        sentence = f"{describe_lasting_failure(observation)} with a new leader: the writes of {caller} stayed on the old one"
         yield Found(
             caller,
             sentence,

@@ -6,7 +6,7 @@ from engine.assessment.cluster import measured
 from engine.assessment.questions import Trait
 from engine.assessment.rules import DATA, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.signs.observations import MIN_FAILED, Observation, Seen
-from engine.assessment.signs.sign import named
+from engine.assessment.signs.sign import name_journeys
 from engine.formats.text import count, seconds
 from engine.journeys import SAFE_METHODS
 
@@ -39,8 +39,8 @@ class StaleRead(Rule):
     leaves_no_server_error = True
 
     def check_store(self, observation: Observation) -> Outcome | None:
-        """Stores document when their reads can be stale, so this is a risk that follows from the client's options."""
-        result, reads = observation.result, measured.reads(observation.result)
+        """Reports stale reads as a risk, since stores document that they follow from the client's options."""
+        result, reads = observation.result, measured.classify_reads(observation.result)
         if reads.state not in (measured.STALE, measured.UNCOMMITTED):
             return Clear() if reads.state == measured.CORRECT else None
         what = f"were up to {seconds(reads.stale_for)} stale" if reads.stale_for else "were stale"
@@ -62,18 +62,20 @@ class StaleRead(Rule):
         readers = {each.name for each in observation.plan.journeys if each.reads_back}
         for journey in (each for each in observation.journeys if each.name in readers):
             if (stale := _stale_passes(journey)) >= min(MIN_FAILED, journey.under.passes):
-                passes = f"{stale:,} of {count(journey.under.passes, 'request')} of {named([journey])}"
+                passes = (
+                    f"{stale:,} of {count(journey.under.passes, 'request')} of {name_journeys([journey])}"
+                )
                 sentence = f"{passes} did not find their own write {observation.circumstance}"
                 yield Found(observation.caller(journey), sentence, [journey])
             elif journey.failed:
-                reason = f"Stale reads: {named([journey])} failed before it could read its write"
+                reason = f"Stale reads: {name_journeys([journey])} failed before it could read its write"
                 yield NotMeasured(reason, "Its writes may wait for a synchronous replica.")
             else:
                 yield Clear([journey])
 
 
 def _stale_passes(journey: Seen) -> int:
-    """A read that waits for the replica is slow, but not stale."""
+    """Counts the passes that missed their own write. A read that waits for the replica is slow, not stale."""
     failure, changed = journey.under.first_failure, journey.under.changed_answers
     is_read = not failure or failure.text.partition(" ")[0] in SAFE_METHODS
     failed_reads = journey.failed - journey.under.timed_out if is_read else 0

@@ -38,27 +38,30 @@ class StalledLeader(Rule):
         if not observation.has(Trait.STALLS_DISK):
             return None
         if not (result.cluster and result.cluster.takeovers):
-            return _unknown("the fault did not hit the leader")
+            return _inconclusive_gap("the fault did not hit the leader")
         takeover, has_stayed = result.cluster.takeovers[0], stalled_leader_stayed(observation)
         if takeover.took_writes or (not has_stayed and store_took_writes(observation)):
             return Clear()
-        what, stalled = "writes stopped", _until_rollback(observation, result.cluster.pause)
+        what, stalled = "writes stopped", _pause_within_stall(observation, result.cluster.pause)
         if not stalled and has_stayed and (clients := result.application_clients):
-            what, stalled = "new connections could not write", _until_rollback(observation, clients.new.pause)
+            what, stalled = (
+                "new connections could not write",
+                _pause_within_stall(observation, clients.new.pause),
+            )
         if not stalled:
             return Clear()  # The writes did not need the leader's disk.
         if not has_stayed:
-            return _unknown(f"the new leader {takeover.to} took no write during the fault")
+            return _inconclusive_gap(f"the new leader {takeover.to} took no write during the fault")
         if result.doubt:
-            return _unknown(result.doubt)
+            return _inconclusive_gap(result.doubt)
         store = advice.Store(result, paths.service(observation.plan, name).kind)
         if not (timeout := result.cluster.failover_timeout):
-            return _unknown("the cluster's timeout is unknown")
+            return _inconclusive_gap("the cluster's timeout is unknown")
         if stalled < timeout:
-            return _unknown(f"{what} for {text.seconds(stalled)}, too short for a failover")
+            return _inconclusive_gap(f"{what} for {text.seconds(stalled)}, too short for a failover")
         needed = timeout + time_to_notice(store.kind, lambda name: (row.value for row in store.values(name)))
         if observation.duration < needed:
-            return _unknown(f"the store's own check of its disk may need {text.seconds(needed)}")
+            return _inconclusive_gap(f"the store's own check of its disk may need {text.seconds(needed)}")
         sentence = (
             f"{what.capitalize()} for {text.seconds(stalled)} {observation.circumstance}, "
             f"and no other node took over. {takeover.from_} stayed the leader, "
@@ -67,13 +70,13 @@ class StalledLeader(Rule):
         return Found(name, sentence, fix=store.advice("disk-stall").as_fix, is_certain=True)
 
 
-def _until_rollback(observation: Observation, pause: WritePause | None) -> float:
+def _pause_within_stall(observation: Observation, pause: WritePause | None) -> float:
     """Returns the seconds of a pause that lie within the stall, or 0 unless it lasted until the stall's end."""
     if pause is None or (pause.resumed and pause.start + pause.duration <= observation.end):
         return 0.0
     return min(max(observation.end - pause.start, 0.0), observation.duration)
 
 
-def _unknown(why: str) -> NotMeasured:
+def _inconclusive_gap(why: str) -> NotMeasured:
     reason = f"Stalled disk: {why.rstrip('.')}"
     return NotMeasured(reason, "Open the run to see why, and assess again.", is_inconclusive=True)

@@ -2,12 +2,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from engine.assessment import paths
-from engine.assessment.diagnosis.stopped_effects import first_stop
+from engine.assessment.diagnosis.stopped_effects import first_stopping_fault
 from engine.assessment.questions import Trait
 from engine.assessment.rules import RECOVERY, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.rules.shared import effect_rules, pools
 from engine.assessment.signs.observations import Observation, probes_of
-from engine.assessment.signs.sign import named, worst_first
+from engine.assessment.signs.sign import name_journeys, worst_first
 from engine.formats.json_object import Json
 from engine.judge.result_parts.journey_result import FAILED, LOST
 
@@ -48,11 +48,11 @@ class StartOrder(Rule):
         if any(p.outages and p.outages[-1].end is None for p in probes_of(observation.result, dependency)):
             yield NotMeasured(f"Start: {dependency} was not back by the end of the run", is_inconclusive=True)
         elif "abandoned" in outcomes:
-            yield _stayed_down(observation, outcomes["abandoned"], history)
+            yield _judge_abandoned_start(observation, outcomes["abandoned"], history)
         elif "waiting" in outcomes:
             yield NotMeasured(f"Start: the supervisor of {name} was still waiting", "Shorten its backoff.")
-        elif not observation.has_recovered or first_stop(observation.result):
-            yield _never_connected(observation, history)
+        elif not observation.has_recovered or first_stopping_fault(observation.result):
+            yield _judge_missing_connection(observation, history)
         elif not all(row.get("tried") for row in rows):
             yield NotMeasured(
                 f"Start: {name} was still starting when {dependency} came back", "Allow longer faults."
@@ -66,10 +66,10 @@ class StartOrder(Rule):
             )
         else:
             yield Clear()
-            yield from effect_rules.counted(observation, LOST, blamed_elsewhere=True)
+            yield from effect_rules.clear_counted_effects(observation, LOST, blamed_elsewhere=True)
 
 
-def _stayed_down(observation: Observation, row: Json, history: History) -> Outcome:
+def _judge_abandoned_start(observation: Observation, row: Json, history: History) -> Outcome:
     name, dependency, manager = observation.step.service, observation.dependency, row["manager"]
     if not row.get("has_parent", True) and _was_supervised(name, history):
         return NotMeasured(
@@ -90,21 +90,25 @@ def _stayed_down(observation: Observation, row: Json, history: History) -> Outco
 
 
 def _was_supervised(name: str, history: History) -> bool:
-    """A supervisor may have ended its work after the graceful exit in an earlier step."""
+    """Returns whether something restarted the service after a kill. That supervisor may have quit after a graceful exit
+    in an earlier step.
+    """
     kills = (other for other in history if other.has(Trait.KILLS) and other.dependency == name)
     return any(end["back_at"] and end["back_at"] < other.end for other in kills for end in other.exits(name))
 
 
-def _never_connected(observation: Observation, history: History) -> Outcome:
+def _judge_missing_connection(observation: Observation, history: History) -> Outcome:
     name, dependency = observation.step.service, observation.dependency
     restarted = (name, observation.result.faults[0].service)
     earlier = (other for other in history if not (other.has(Trait.STARTS_CALLER) or other.has_recovered))
-    leaks = pools.exhaustion(observation, name) and any(pools.exhaustion(o, name) for o in earlier)
+    leaks = pools.quote_exhausted_pool(observation, name) and any(
+        pools.quote_exhausted_pool(o, name) for o in earlier
+    )
     if (
         leaks
         or observation.healed_idle
         or any(
-            other.dependency in restarted and (not other.has_recovered or first_stop(other.result))
+            other.dependency in restarted and (not other.has_recovered or first_stopping_fault(other.result))
             for other in history
             if not other.has(Trait.STARTS_CALLER)
         )
@@ -114,8 +118,10 @@ def _never_connected(observation: Observation, history: History) -> Outcome:
         )
     sentence, fix = f"{name} started without {dependency}", CONNECT_LATER.format(name, dependency)
     if failing := worst_first([journey for journey in observation.journeys if not journey.under.recovered]):
-        sentence += f", and {named(failing)} kept failing after {dependency} was back"
+        sentence += f", and {name_journeys(failing)} kept failing after {dependency} was back"
         return Found(name, sentence, failing, share=1.0, fix=fix, is_certain=True)
     sentence += f", and did no work after {dependency} was back"
     wrong = effect_rules.during_fault(observation, LOST)
-    return replace(effect_rules.found(name, sentence, wrong) if wrong else Found(name, sentence), fix=fix)
+    return replace(
+        effect_rules.finding_from_marks(name, sentence, wrong) if wrong else Found(name, sentence), fix=fix
+    )

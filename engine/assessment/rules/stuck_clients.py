@@ -51,17 +51,21 @@ class StuckClients(Rule):
             return None  # no option leads to another node, and `stalled-leader` judges this pause
         store = advice.Store(result, paths.service(observation.plan, observation.dependency).kind)
         if advice.entry.is_behind_haproxy(store):  # its settings may be as advised already
-            routing = advice.entry.for_routing(store, "", math.inf)
-            closing = advice.entry.for_old_connections(store)
+            routing = advice.entry.advise_on_slow_routing(store, "", math.inf)
+            closing = advice.entry.advise_on_old_connections(store)
             new = replace(new, advice=routing.as_fix) if routing else new
             kept = replace(kept, advice=closing.as_fix if closing else advice.outage.WITH_TIMEOUT)
         if direct and _is_stuck(observation, new, direct, new.pause.duration if new.pause else 0.0):
-            sentence = _sentence(observation, "New connections", new, "The nodes took writes", direct)
+            sentence = _describe_stuck_clients(
+                observation, "New connections", new, "The nodes took writes", direct
+            )
             fix, suffix = new.advice, ":new"
             if _is_stuck(observation, kept, direct, clients.kept_wait):
                 fix = _without_repeats(f"{new.advice} {kept.advice}")
         elif _is_stuck(observation, kept, new, clients.kept_wait):
-            sentence = _sentence(observation, "Open connections", kept, "New connections could write", new)
+            sentence = _describe_stuck_clients(
+                observation, "Open connections", kept, "New connections could write", new
+            )
             fix, suffix = kept.advice, ":kept"
         else:
             return Clear()
@@ -71,14 +75,16 @@ class StuckClients(Rule):
             return NotMeasured(
                 "Stuck clients: the run ended soon after they stopped writing", "Assess again."
             )
-        if suffix == ":new" and (sooner := advice.for_slow_shutdown(store, result.faults)):
+        if suffix == ":new" and (sooner := advice.advise_on_slow_shutdown(store, result.faults)):
             # A leader that shuts down refuses new connections, and still serves open ones.
             fix = sooner.as_fix
         return Found(observation.dependency, sentence, fix=fix, is_risk=True, suffix=suffix)
 
 
 def _is_stuck(observation: Observation, own: Connections, others: Connections, waited: float) -> bool:
-    """`waited` is how long these clients showed no sign of leaving the failed node by themselves."""
+    """Returns whether these clients resumed much later than the others, or only with the rollback. `waited` is how long
+    they showed no sign of leaving the failed node by themselves.
+    """
     if _stopped_early(own, others):
         return True
     if not own.pause or resumed_at(own) <= resumed_at(others):
@@ -89,18 +95,18 @@ def _is_stuck(observation: Observation, own: Connections, others: Connections, w
 
 
 def _is_cut_short(observation: Observation, own: Connections) -> bool:
-    """Whether the pause began after the failure, and the run ended too soon to show whether it lasts."""
+    """Returns whether the pause began after the failure, and the run ended too soon to show if it lasts."""
     pause = own.pause
     return bool(pause and not pause.resumed and pause.start >= observation.end and pause.duration < STUCK)
 
 
 def _end_of_failure(observation: Observation) -> float:
-    """The rollback of a switchover changes nothing, so it frees no client."""
+    """Returns when the rollback began, or infinity for a switchover, whose rollback frees no client."""
     return math.inf if observation.fault.has(advice.PLANNED) else observation.end
 
 
 def _stopped_early(own: Connections, others: Connections) -> bool:
-    """Whether these clients failed while the others still wrote, as during a leader's slow shutdown."""
+    """Returns whether these clients failed while the others still wrote, as during a slow shutdown."""
     if not (own.pause and others.pause):
         return False
     earlier, longer = others.pause.start - own.pause.start, own.pause.duration - others.pause.duration
@@ -111,7 +117,9 @@ def _without_repeats(sentences: str) -> str:
     return " ".join(dict.fromkeys(re.split(r"(?<=\.) ", sentences)))
 
 
-def _sentence(observation: Observation, who: str, own: Connections, working: str, others: Connections) -> str:
+def _describe_stuck_clients(
+    observation: Observation, who: str, own: Connections, working: str, others: Connections
+) -> str:
     assert own.pause
     until = (
         ", and resumed only after the failure had ended"

@@ -58,19 +58,19 @@ class UncleanShutdown(Rule):
             return
         name = observation.dependency
         is_worker = paths.service(observation.plan, name).kind == WORKER
-        cut = _failed_in_rollout if "lingered" in rows[-1] else _cut_requests
-        if found := _lost_jobs(observation, rows, history) or (not is_worker and cut(observation, rows)):
+        cut = _find_rollout_failures if "lingered" in rows[-1] else _find_cut_requests
+        if found := _find_lost_jobs(observation, rows, history) or (not is_worker and cut(observation, rows)):
             yield found
         elif is_worker:
-            yield from effect_rules.counted(observation, LOST)
+            yield from effect_rules.clear_counted_effects(observation, LOST)
         elif any(map(_has_drained, rows)):
             yield Clear()
-            yield from effect_rules.counted(observation, LOST)
+            yield from effect_rules.clear_counted_effects(observation, LOST)
         else:
             # Requests that only hand over a job are too quick to be open. Their effects still close a finding.
-            counted = effect_rules.counted(observation, LOST)
+            counted = effect_rules.clear_counted_effects(observation, LOST)
             yield from (replace(each, only_effects=True) for each in counted if isinstance(each, Clear))
-            yield _unmeasured(name, rows)
+            yield _why_not_measured(name, rows)
 
     def is_tested_by(self, observation: Observation) -> bool:
         is_worker = paths.service(observation.plan, observation.dependency).kind == WORKER
@@ -78,13 +78,13 @@ class UncleanShutdown(Rule):
 
 
 def _has_drained(row: Json) -> bool:
-    """Pods that exit at once lose no request only by chance."""
+    """Returns whether the node finished open requests. Pods that exit at once lose none only by chance."""
     if "lingered" not in row:
         return bool(row.get("finished"))
     return bool(row["passes"]) and max(row["lingered"], default=0.0) >= MIN_LINGERED
 
 
-def _failed_in_rollout(observation: Observation, rows: list[Json]) -> Found | None:
+def _find_rollout_failures(observation: Observation, rows: list[Json]) -> Found | None:
     name, cut, refused = observation.dependency, len(rows[-1]["cut_off"]), rows[-1]["refused"]
     if not cut + refused:
         return None
@@ -96,7 +96,7 @@ def _failed_in_rollout(observation: Observation, rows: list[Json]) -> Found | No
     return Found(name, sentence, failed, fix=fix, is_certain=cut + refused > 1)
 
 
-def _unmeasured(name: str, rows: list[Json]) -> NotMeasured:
+def _why_not_measured(name: str, rows: list[Json]) -> NotMeasured:
     if "lingered" in rows[-1]:
         return NotMeasured(
             f"Shutdown: the pods of {name} exited at once, and no request arrived at that moment",
@@ -110,7 +110,7 @@ def _unmeasured(name: str, rows: list[Json]) -> NotMeasured:
     )
 
 
-def _cut_requests(observation: Observation, rows: list[Json]) -> Found | None:
+def _find_cut_requests(observation: Observation, rows: list[Json]) -> Found | None:
     if not (statuses := [status for row in rows for status in row.get("cut_off", ())]):
         return None
     name, errors = observation.dependency, [status for status in statuses if status not in GATEWAY_ERRORS]
@@ -126,15 +126,20 @@ def _cut_requests(observation: Observation, rows: list[Json]) -> Found | None:
     return Found(name, sentence, failed, fix=fix.format(name), is_certain=len(statuses) - len(errors) > 1)
 
 
-def _lost_jobs(observation: Observation, rows: list[Json], history: History) -> Found | None:
-    """Jobs that slow calls lose anyway, or that were sent while the node was away, are only `lost-effect`."""
-    name, loss = observation.dependency, losses.of(observation, history).get(losses.Cause.DROPPED)
+def _find_lost_jobs(observation: Observation, rows: list[Json], history: History) -> Found | None:
+    """Returns a finding for jobs that the shutdown lost. Those that slow calls lose anyway, or that were sent while the
+    node was down, are only `lost-effect`.
+    """
+    name, loss = (
+        observation.dependency,
+        losses.losses_by_cause(observation, history).get(losses.Cause.DROPPED),
+    )
     slowed = (other for other in history if other.traits == Trait.WAITS and other.step.service == name)
     if not loss or any(effect_rules.during_fault(other, LOST) for other in slowed):
         return None
     if not any(mark.at < rows[-1]["stopped_at"] for wrong in loss.wrong for mark in wrong.marks):
         return None
-    found = effect_rules.found(
+    found = effect_rules.finding_from_marks(
         name, f"{loss.text} {observation.circumstance}, although acknowledged", loss.wrong
     )
     return replace(found, fix=OF_JOBS.format(name), directness=1)

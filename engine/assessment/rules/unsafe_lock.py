@@ -36,7 +36,9 @@ class UnsafeLock(Rule):
             when = "without any failure" if locks.overlaps_before_faults else observation.circumstance
             sentence = f"Two clients had the lock at once for {text.seconds(locks.overlap_time)} {when}"
             store = advice.Store(result, paths.service(observation.plan, name).kind)
-            return Found(name, sentence, fix=advice.for_lock(store, alone=False).as_fix, is_certain=True)
+            return Found(
+                name, sentence, fix=advice.advise_on_lock(store, alone=False).as_fix, is_certain=True
+            )
         if locks.handovers_after_failover:
             return Clear()
         reason = "Lock: no client got it from a new leader during the fault"

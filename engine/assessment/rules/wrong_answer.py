@@ -35,7 +35,7 @@ class WrongAnswer(Rule):
     about = About.CHANGED_ANSWERS | About.SIDE_EFFECT
 
     def is_tested_by(self, observation: Observation) -> bool:
-        is_required = any(_requires(observation, journey) for journey in observation.journeys)
+        is_required = any(_requires_dependency(observation, journey) for journey in observation.journeys)
         return is_required and observation.has(Trait.UNAVAILABLE)
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
@@ -44,10 +44,10 @@ class WrongAnswer(Rule):
             changed = journey.under.changed_answers
             if (
                 changed
-                and _requires(observation, journey)
-                and _is_caused(observation, journey, changed, history)
+                and _requires_dependency(observation, journey)
+                and _is_change_caused_by_fault(observation, journey, changed, history)
             ):
-                yield _found(observation, journey, changed)
+                yield _build_finding(observation, journey, changed)
             elif journey.under.answers_compared:
                 clear.append(journey)
         if clear:
@@ -64,8 +64,8 @@ class WrongAnswer(Rule):
         return f"Not verified for a cut response of {row.dependency}" if row else ""
 
 
-def _requires(observation: Observation, journey: Seen) -> bool:
-    """Where the fault also reaches the journey through an optional call, the fallback may be that call's."""
+def _requires_dependency(observation: Observation, journey: Seen) -> bool:
+    """Returns whether the fault reaches the journey only by required calls, so that no fallback is allowed."""
     plan, chain = observation.plan, observation.chain(journey)
     if not chain or paths.first_optional(plan, chain) or any(paths.in_background(plan, c) for c, _ in chain):
         return False
@@ -77,7 +77,9 @@ def _requires(observation: Observation, journey: Seen) -> bool:
     )
 
 
-def _is_caused(observation: Observation, journey: Seen, changed: ChangedAnswers, history: History) -> bool:
+def _is_change_caused_by_fault(
+    observation: Observation, journey: Seen, changed: ChangedAnswers, history: History
+) -> bool:
     def varies(each: Seen) -> bool:
         return changed.step in each.whole.varying_answers.get(changed.loss, ())
 
@@ -90,7 +92,7 @@ def _is_caused(observation: Observation, journey: Seen, changed: ChangedAnswers,
     return varies(journey) or not any(map(varies, others))
 
 
-def _found(observation: Observation, journey: Seen, changed: ChangedAnswers) -> Found:
+def _build_finding(observation: Observation, journey: Seen, changed: ChangedAnswers) -> Found:
     step = f"step {changed.step + 1} of " if len(journey.whole.steps) > 1 else ""
     answers = f"{changed.count:,} of {changed.total:,} successful answers to {step}journey {journey.name}"
     return Found(

@@ -8,7 +8,7 @@ from engine.assessment.questions import Trait
 from engine.assessment.rules import OUTAGE, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.rules.single_point import FAILOVER_TIME, LAST_PASSES
 from engine.assessment.signs.observations import Observation, Seen, probes_of
-from engine.assessment.signs.sign import failures, worst_first
+from engine.assessment.signs.sign import describe_failures, worst_first
 from engine.formats import text
 from engine.judge.result import Outage
 from engine.target.places import Place
@@ -43,16 +43,16 @@ class ZoneOutage(Rule):
             if failed := [
                 j for j in journeys if not j.under.recovered or _last_to_the_end(j.outages, observation)
             ]:
-                return _explain(observation, place, f"failed {failures(failed)}", failed)
+                return _explain_outage(observation, place, f"failed {describe_failures(failed)}", failed)
             worst = max(journeys, key=_wait_of_data)
             if wait := _wait_of_data(worst):
                 harm = f"delayed the data of journey {worst.name} by {text.seconds(wait)}"
-                return _explain(observation, place, harm, [worst], chart=kinds.DELAY)
-            return _explain(observation, place, f"failed the checks of {observation.dependency}", [])
+                return _explain_outage(observation, place, harm, [worst], chart=kinds.DELAY)
+            return _explain_outage(observation, place, f"failed the checks of {observation.dependency}", [])
         if spots := _weak_spots(observation, place):
             names = text.join([spot.service for spot in spots])
             return NotMeasured(
-                f"{text.capitalize(str(place))} held {_shares(spots)}, but no measured request needed that.",
+                f"{text.capitalize(str(place))} held {_describe_shares(spots)}, but no measured request needed that.",
                 f"Add a journey with a data check that needs {names}, or mark the dependency as optional.",
                 is_inconclusive=True,
             )
@@ -61,10 +61,10 @@ class ZoneOutage(Rule):
     def check_store(self, observation: Observation) -> Outcome | None:
         if not (place := observation.step.lost_place):
             return None
-        pause = measured.pause(observation.result)
+        pause = measured.longest_write_pause(observation.result)
         if not pause or (pause.resumed and pause.after_rollback is None):
             return Clear()
-        return _explain(observation, place, f"stopped the writes to {observation.dependency}", [])
+        return _explain_outage(observation, place, f"stopped the writes to {observation.dependency}", [])
 
 
 def _last_to_the_end(outages: Iterable[Outage], observation: Observation) -> bool:
@@ -94,11 +94,11 @@ def _weak_spots(observation: Observation, place: Place) -> list[WeakSpot]:
     return sorted(filter(None, spots), key=lambda spot: not spot.is_quorum)
 
 
-def _shares(spots: list[WeakSpot]) -> str:
+def _describe_shares(spots: list[WeakSpot]) -> str:
     return text.join([spot.share for spot in spots])
 
 
-def _without_takeover(observation: Observation, spots: list[WeakSpot]) -> list[str]:
+def _services_without_takeover(observation: Observation, spots: list[WeakSpot]) -> list[str]:
     """Returns the services with nodes elsewhere whose checks failed to the end, unless a dependency explains that."""
     failing = {spot.service for spot in spots}
     for name in _lost_nodes(observation):
@@ -112,10 +112,12 @@ def _without_takeover(observation: Observation, spots: list[WeakSpot]) -> list[s
     ]
 
 
-def _explain(
+def _explain_outage(
     observation: Observation, place: Place, harm: str, journeys: list[Seen], chart: str = ""
 ) -> Outcome:
-    """Without a weak spot, only a fault that outlasted a failover and the RTO shows that no other node takes over."""
+    """Returns the finding with its weak spots. Without one, only a fault that outlasted a failover and the RTO shows that
+    no other node takes over.
+    """
     spots, lasted = _weak_spots(observation, place), text.seconds(observation.duration)
     failovers = (service.failover for service in observation.plan.services)
     needed = max(FAILOVER_TIME, observation.plan.objectives.rto or 0.0, *failovers)
@@ -124,8 +126,8 @@ def _explain(
         return NotMeasured(reason, "Allow longer faults.", is_inconclusive=True)
     sentences, fixes = [f"Losing {place} {harm}, with no recovery in {lasted}"], [spot.fix for spot in spots]
     if spots:
-        sentences.append(f"{text.capitalize(str(place))} held {_shares(spots)}")
-    if failing := _without_takeover(observation, spots):
+        sentences.append(f"{text.capitalize(str(place))} held {_describe_shares(spots)}")
+    if failing := _services_without_takeover(observation, spots):
         names = text.join(failing)
         sentences.append(f"The checks of {names} kept failing, although nodes outside {place} got no fault")
         fixes.append(f"Check that the other nodes of {names} take over, and that clients reach them.")

@@ -9,7 +9,7 @@ from engine.assessment.advice.alerts import advise_on_missed_alert
 from engine.assessment.result import Finding
 from engine.assessment.runs import failures
 from engine.assessment.runs.record import RunRecord
-from engine.judge.headline import missed
+from engine.judge.headline import failed_judgements
 from engine.judge.result_parts import alert_result
 
 SILENT_HARM, OTHER_HARM = 60, 30
@@ -17,18 +17,18 @@ KINDS = (kinds.SILENT_OUTAGE, kinds.WRONG_ALERT)
 PROVEN_BY = "; delivery: "  # in a finding's `limit`, before the states of delivery that can close it
 
 
-def finding_of(record: RunRecord) -> Finding | None:
+def find_alert_problem(record: RunRecord) -> Finding | None:
     result = record.result
-    judgement = next((each for each in missed(result) if each.name in _alerts.JUDGEMENTS), None)
+    judgement = next((each for each in failed_judgements(result) if each.name in _alerts.JUDGEMENTS), None)
     if not judgement or not result.alerting:
         return None
-    alert = alert_result.deciding(result.alerting.alerts, alert_result.injected_at(result))
+    alert = alert_result.deciding_alert(result.alerting.alerts, alert_result.injected_at(result))
     within = record.experiment.expect.alert_within
     title, fix = advise_on_missed_alert(result.alerting, alert, within)
     kind, harm = kinds.WRONG_ALERT, OTHER_HARM
     if result.alerting.is_silent_outage:
         kind, title, harm = kinds.SILENT_OUTAGE, "Silent outage", SILENT_HARM
-    found = failures.finding_for(record, kind, title, harm, judgement.headline, result.faults)
+    found = failures.build_run_finding(record, kind, title, harm, judgement.headline, result.faults)
     fix, limit = fix.format(service=found.service), failures.limit_of(judgement)
     if alert:
         fix = f"{fix} {alert_result.route(alert)}".strip()
@@ -40,7 +40,7 @@ def finding_of(record: RunRecord) -> Finding | None:
 
 
 def why_not_gone(record: RunRecord, finding: Finding) -> str:
-    """A run that sees less of the delivery than the one with the finding can't close it."""
+    """Returns why this run doesn't close the alert finding, or "". It must see as much of the delivery."""
     limit, _, proofs = finding.limit.partition(PROVEN_BY)
     if why := failures.why_not_gone(record, replace(finding, limit=limit)):
         return why

@@ -16,27 +16,29 @@ from engine.judge.headline import rank_of
 from engine.judge.journey_outcomes.journey_effects import Words
 from engine.judge.result_parts.journey_result import LOST
 from engine.judge.result_parts.outage_result import APPLICATION, FAILOVER, ROUTING, OutageParts
-from engine.target import identity
+from engine.target import normalize_address
 
 HARM, LASTING_HARM = 45, 65
 MAX_MARKS = 5  # in a finding
 GENERAL_FIX = "Check how soon the connections to {} leave a former leader, and reach the new one."
 
 
-def of_outage(record: RunRecord) -> Finding | None:
+def find_outage_cause(record: RunRecord) -> Finding | None:
     """Returns the main cause of an outage that missed a limit. Its key is the same for each experiment."""
     result, store = record.result, record.service()
-    if not (parts := outage.parts_of(result)):
+    if not (parts := outage.split_failover_outage(result)):
         return None
-    if not (limits := [each for each in failures.open_limits(result) if explains(parts, rank_of(each))]):
+    if not (
+        limits := [each for each in failures.open_limits(result) if explains_limit(parts, rank_of(each))]
+    ):
         return None
     delay = outage.main_delay(Store(result, store.kind), parts)
     what = "Writes stopped" if parts.application is None else "Users were out"
     sentence = f"{what} for {'' if parts.is_over else 'at least '}{text.seconds(parts.total)}"
     faults = [fault for fault in result.faults if fault.id == parts.fault]
     harm = HARM if parts.is_over else LASTING_HARM
-    found = failures.finding_for(record, kinds.MISSED_LIMIT, delay.title, harm, sentence, faults)
-    service, users = delay.advice.service or _owner(record, parts, delay), result.user_recovery
+    found = failures.build_run_finding(record, kinds.MISSED_LIMIT, delay.title, harm, sentence, faults)
+    service, users = delay.advice.service or _service_to_blame(record, parts, delay), result.user_recovery
     journeys = (users.probe,) if users.journey else ()
     return replace(
         found,
@@ -52,7 +54,7 @@ def of_outage(record: RunRecord) -> Finding | None:
     )
 
 
-def explains(parts: OutageParts, rank: str) -> bool:
+def explains_limit(parts: OutageParts, rank: str) -> bool:
     """Returns whether the outage accounts for a missed limit of this rank."""
     if rank == "not recovered":
         return not parts.is_over
@@ -65,13 +67,13 @@ def is_part_of_loss(record: RunRecord, rank: str) -> bool:
     return rank == AT_ONCE and bool(operations and operations.lost)
 
 
-def _owner(record: RunRecord, parts: OutageParts, delay: outage.Delay) -> str:
+def _service_to_blame(record: RunRecord, parts: OutageParts, delay: outage.Delay) -> str:
     """Returns the service that must change. A balancer that is no service of its own counts as part of the store."""
     store = record.service().name
     at_address = (
         service.name
         for service in record.services
-        if any(identity(node.address) == identity(parts.address) for node in service.nodes)
+        if any(normalize_address(node.address) == normalize_address(parts.address) for node in service.nodes)
     )
     balancer = next(at_address, store) if parts.address else store
     if delay.part == FAILOVER:
@@ -88,16 +90,22 @@ def is_gone(record: RunRecord, finding: Finding) -> bool:
     result, store = record.result, record.service()
     if finding.label not in outage.TITLES or finding.dependency != store.name:
         return False
-    if not (parts := outage.parts_of(result)) or not parts.is_over or failures.why_milder(record, finding):
+    if (
+        not (parts := outage.split_failover_outage(result))
+        or not parts.is_over
+        or failures.why_milder(record, finding)
+    ):
         return False
     if finding.label in outage.OF_APPLICATION:
         names = ("", *(journey.name for journey in result.journeys))
         if APPLICATION not in parts.seconds or finding.journey not in names:
             return False
-    return all(each.title != finding.label for each in outage.avoidable(Store(result, store.kind), parts))
+    return all(
+        each.title != finding.label for each in outage.avoidable_delays(Store(result, store.kind), parts)
+    )
 
 
-def with_loss(record: RunRecord, findings: Sequence[Finding]) -> list[Finding]:
+def merge_loss_findings(record: RunRecord, findings: Sequence[Finding]) -> list[Finding]:
     """Replaces the findings about writes that the store lost in a failover with one, which has the store's advice."""
     result, store = record.result, record.service()
     if not (lost := advice.lost_in_failover(result)):
@@ -112,9 +120,9 @@ def with_loss(record: RunRecord, findings: Sequence[Finding]) -> list[Finding]:
     journey, effect = lost[0]
     number = effect.lost or 0
     sentence = Words(journey.name, effect.name).lost(number, effect.acknowledged)
-    harm = rules.named(kinds.LOST_WRITES).harm
+    harm = rules.get_rule(kinds.LOST_WRITES).harm
     own = replace(
-        failures.finding_for(record, kinds.LOST_WRITES, "", harm, sentence, result.faults),
+        failures.build_run_finding(record, kinds.LOST_WRITES, "", harm, sentence, result.faults),
         key=key,
         journey=journey.name,
         journeys=tuple(dict.fromkeys(each.name for each, _ in lost)),
@@ -127,5 +135,5 @@ def with_loss(record: RunRecord, findings: Sequence[Finding]) -> list[Finding]:
     if result.operations and (writes := result.operations.lost):
         total = text.count(result.operations.acknowledged or 0, "acknowledged write")
         found = replace(found, text=f"{found.text} The test clients lost {writes:,} of {total}.")
-    fix = advice.for_loss(Store(result, store.kind, by_workload=False), alone=False).as_fix
+    fix = advice.advise_on_loss(Store(result, store.kind, by_workload=False), alone=False).as_fix
     return [replace(found, key=key, fix=fix), *(each for each in findings if each not in same)]

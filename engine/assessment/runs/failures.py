@@ -20,7 +20,7 @@ from engine.formats import text
 from engine.judge import users
 from engine.judge.expectations import lost_writes
 from engine.judge.fault_effects.traffic_signs import host_bans
-from engine.judge.headline import missed, only_lost, rank_of
+from engine.judge.headline import failed_judgements, only_lost, rank_of
 from engine.judge.histories.anomalies import short_name
 from engine.judge.journey_outcomes import journey_words
 from engine.judge.journey_outcomes.journey_words import Fate
@@ -79,12 +79,13 @@ def missed_by_service(result: Result) -> list[Judgement]:
     if result.verdict is not Verdict.VIOLATED:
         return []
     is_sound = result.ending != "failed" and all(fault.state == "clean" for fault in result.faults)
-    own = [each for each in missed(result) if each.name.rpartition(": ")[2] not in OF_ROLLBACK]
+    own = [each for each in failed_judgements(result) if each.name.rpartition(": ")[2] not in OF_ROLLBACK]
     own = [each for each in own if each.name not in alerts.JUDGEMENTS]  # see `alerts`
     return [each for each in own if is_sound or _is_of_workload(each, result)]
 
 
-def of_data(record: RunRecord) -> Finding | None:
+def find_wrong_data(record: RunRecord) -> Finding | None:
+    """Returns the finding for the writes that the workload lost or read wrongly, if that failed the run."""
     result, store = record.result, record.service()
     if not (wrong := [each for each in missed_by_service(result) if _is_of_workload(each, result)]):
         return None
@@ -94,22 +95,24 @@ def of_data(record: RunRecord) -> Finding | None:
         and result.operations.lost
         and (wrong[0].name == "lost writes" or only_lost(wrong[0]))
     ):
-        harm, sentence = rules.named(kinds.LOST_WRITES).harm, lost_writes(result.operations)
+        harm, sentence = rules.get_rule(kinds.LOST_WRITES).harm, lost_writes(result.operations)
         if result.outage_parts and result.has_application:  # the application's own writes are counted apart
             sentence = sentence.replace("acknowledged", "acknowledged test", 1)
         return replace(
-            finding_for(record, kinds.LOST_WRITES, "", harm, sentence, result.faults),
+            build_run_finding(record, kinds.LOST_WRITES, "", harm, sentence, result.faults),
             key=key_of_loss(record),
             limit=limit_of(wrong[0]),
-            fix=next(remedies.for_writes(result, store.kind, alone=alone)).as_fix,
+            fix=next(remedies.advise_on_writes(result, store.kind, alone=alone)).as_fix,
         )
     checks = (check for check in result.checks if check.counted and check.verdict is Verdict.VIOLATED)
     title = next((short_name(each) for check in checks for each in check.findings), "inconsistent data")
     sentence = text.capitalize(wrong[0].headline)
-    harm = rules.named(kinds.UNSAFE_LOCK).harm if result.locks else INCONSISTENT
-    found = finding_for(record, kinds.INCONSISTENT_DATA, title, harm, sentence, result.faults)
+    harm = rules.get_rule(kinds.UNSAFE_LOCK).harm if result.locks else INCONSISTENT
+    found = build_run_finding(record, kinds.INCONSISTENT_DATA, title, harm, sentence, result.faults)
     return replace(
-        found, fix=remedies.for_anomalies(result, store.kind, alone=alone).as_fix, limit=limit_of(wrong[0])
+        found,
+        fix=remedies.advise_on_violated_checks(result, store.kind, alone=alone).as_fix,
+        limit=limit_of(wrong[0]),
     )
 
 
@@ -118,7 +121,7 @@ def key_of_loss(record: RunRecord) -> str:
     store = record.service()
     alone = remedies.is_alone(record.result, [node.name for node in store.nodes])
     suffix = advice.suffix_of_loss(record.result, alone=alone)
-    return sign.key(kinds.LOST_WRITES, store.name, store.name) + suffix
+    return sign.finding_key(kinds.LOST_WRITES, store.name, store.name) + suffix
 
 
 def open_limits(result: Result) -> list[Judgement]:
@@ -147,7 +150,7 @@ def present_key(finding: Finding) -> str:
     return key_of_problem(target, finding.dependency, " ".join([finding.label, *finding.fault_kinds]))
 
 
-def of_limit(
+def find_missed_limit(
     record: RunRecord, known: Sequence[Finding], is_explained: Callable[[str], bool]
 ) -> Finding | None:
     """Returns the worst missed limit that the `known` findings about data leave open. `is_explained` gets its rank."""
@@ -160,8 +163,8 @@ def of_limit(
     title, harm = _title_and_harm(result, rank_of(limits[0]))
     faults = [f for f in result.faults if result.users and f.id in result.users.faults] or result.faults
     nodes = [node.name for node in target.nodes]
-    tips = remedies.for_limits(result, target.kind, nodes, with_effects=not has_data_finding)
-    found = finding_for(record, kinds.MISSED_LIMIT, title, harm, limits[0].headline, faults)
+    tips = remedies.advise_on_missed_limits(result, target.kind, nodes, with_effects=not has_data_finding)
+    found = build_run_finding(record, kinds.MISSED_LIMIT, title, harm, limits[0].headline, faults)
     found = replace(found, fix=tips[0].as_fix if tips else LOOK_CLOSER)
     if rank_of(limits[0]) in STATED:
         found = replace(found, limit=limit_of(limits[0]))
@@ -172,8 +175,8 @@ def of_limit(
         WAITED,
     )
     if observation and (is_about_users or not observation.has_recovered):
-        found = _traced(found, observation)
-    if is_about_users and (balancer := advice.skipping_balancer(result)):
+        found = _trace_to_caller(found, observation)
+    if is_about_users and (balancer := advice.advise_on_skipped_nodes(result)):
         return replace(
             found,
             service=balancer.service,
@@ -185,15 +188,15 @@ def of_limit(
     found = replace(found, key=present_key(found))
     if is_own_problem(rank := rank_of(limits[0])) and rank not in OF_QUEUES:
         return found
-    return _with_groups(found, result, faults)
+    return _add_broker_cause(found, result, faults)
 
 
-def _with_groups(finding: Finding, result: Result, faults: Sequence[Fault]) -> Finding:
+def _add_broker_cause(finding: Finding, result: Result, faults: Sequence[Fault]) -> Finding:
     """Adds the weakness of a broker that explains the outage, or else the lag of a group that stopped."""
     if weakness := diagnosis.find_weakness(result):
         sentences = f"{finding.text} {weakness.sentence}."
         # In another run, the rule may find the same weakness. One change fixes both, so they share a key.
-        key = sign.key(weakness.kind, weakness.service, weakness.service)
+        key = sign.finding_key(weakness.kind, weakness.service, weakness.service)
         return replace(
             finding, key=key, label=weakness.title, text=sentences, fix=weakness.fix, library="", missing=""
         )
@@ -215,7 +218,7 @@ def _title_and_harm(result: Result, rank: str) -> tuple[str, int]:
 
 
 def _recovered_late(result: Result) -> bool:
-    return any(each.name.rpartition(": ")[2] in OF_RECOVERY for each in missed(result))
+    return any(each.name.rpartition(": ")[2] in OF_RECOVERY for each in failed_judgements(result))
 
 
 def _only_waited(result: Result) -> bool:
@@ -223,7 +226,7 @@ def _only_waited(result: Result) -> bool:
 
 
 def why_milder(record: RunRecord, finding: Finding) -> str:
-    """Returns "" if the run had the finding's faults, for as long."""
+    """Returns why the run tested less than the finding's faults, or "" if it had them for as long."""
     result = record.result
     tested = {fault.name for fault in result.faults if not fault.untested}
     if result.ending != "finished":
@@ -237,7 +240,9 @@ def why_milder(record: RunRecord, finding: Finding) -> str:
 
 
 def why_not_gone(record: RunRecord, finding: Finding) -> str:
-    """Of a finding of the same experiment. Data counts as sound even if the run missed another limit."""
+    """Returns why a run of the same experiment doesn't close the finding, or "" if it does. Data counts as sound even if
+    the run missed another limit.
+    """
     result = record.result
     if why := why_milder(record, finding):
         return why
@@ -278,9 +283,9 @@ def _why_effect_may_be_lost(result: Result, finding: Finding) -> str:
 
 
 def no_longer_waits(observation: Observation, finding: Finding) -> bool:
-    """Whether the finding is about a timeout, and its journey now gets an answer while the same calls hang."""
+    """Returns whether the finding is about a timeout, and its journey now gets an answer while the calls hang."""
     return bool(observation.traits & UNANSWERED) and any(
-        finding.key == sign.key(kinds.NO_TIMEOUT, observation.caller(journey), observation.dependency)
+        finding.key == sign.finding_key(kinds.NO_TIMEOUT, observation.caller(journey), observation.dependency)
         and not (journey.under.timed_out or _kept_waiting(observation, journey))
         for journey in observation.journeys
         if journey.name == finding.journey and (journey.whole.passes or read_timeout(observation))
@@ -288,7 +293,7 @@ def no_longer_waits(observation: Observation, finding: Finding) -> bool:
 
 
 def limit_of(judgement: Judgement) -> str:
-    """Without the name of its service, which may change."""
+    """Returns the limit's name and value, without the name of its service, which may change."""
     return f"{judgement.name.rpartition(': ')[2]} {judgement.expected}"
 
 
@@ -305,9 +310,10 @@ def _is_of_workload(judgement: Judgement, result: Result) -> bool:
     return judgement in result.checks or rank_of(judgement) in OF_WORKLOAD
 
 
-def finding_for(
+def build_run_finding(
     record: RunRecord, kind: str, title: str, harm: int, sentence: str, faults: Sequence[Fault]
 ) -> Finding:
+    """Builds a finding of an ordinary run, and ends its sentence with words for the faults."""
     target, calls = record.service().name, {each.fault: each.to for each in record.result.calls}
     clauses = {
         users.fault_words(f.name, hit.name, f.nodes, len(hit.nodes), calls.get(f.id, "")).clause
@@ -339,7 +345,7 @@ def finding_for(
     )
 
 
-def _traced(finding: Finding, observation: Observation) -> Finding:
+def _trace_to_caller(finding: Finding, observation: Observation) -> Finding:
     """Adds the service whose calls met the fault, with its evidence. A dead node is its own service's concern."""
     journey, name = sign.worst_first(observation.journeys)[0], observation.dependency
     is_failover = observation.has(Trait.ENDS_NODE) and observation.has_recovered
@@ -348,37 +354,37 @@ def _traced(finding: Finding, observation: Observation) -> Finding:
         finding, service=caller, dependency=name, journey=journey.name, journeys=(journey.name,)
     )
     if is_failover and len(observation.fault.nodes) == 1:
-        found = _explained(finding, observation, kinds.SINGLE_POINT)
+        found = _add_evidence_like(finding, observation, kinds.SINGLE_POINT)
         label = "Slow calls" if _only_waited(observation.result) else "Failed calls"
         return found if found.service == name else replace(found, label=label)
     if caller == name or not observation.has_recovered:
-        return _explained(finding, observation)
+        return _add_evidence_like(finding, observation)
     if _kept_waiting(observation, journey):
-        fix = rules.named(kinds.NO_TIMEOUT).fix.format(service=caller, dependency=name)
+        fix = rules.get_rule(kinds.NO_TIMEOUT).fix.format(service=caller, dependency=name)
         # Only a longer fault proves that there is no timeout at all. The same change fixes both, so they share a key.
         finding = replace(
-            finding, label="Hanging calls", fix=fix, key=sign.key(kinds.NO_TIMEOUT, caller, name)
+            finding, label="Hanging calls", fix=fix, key=sign.finding_key(kinds.NO_TIMEOUT, caller, name)
         )
-        return _explained(finding, observation, kinds.NO_TIMEOUT)
+        return _add_evidence_like(finding, observation, kinds.NO_TIMEOUT)
     if (
         observation.result.impact == "slower"
         or observation.traits == Trait.WAITS
         or _only_waited(observation.result)
     ):
-        return _explained(replace(finding, label="Slow calls"), observation)
+        return _add_evidence_like(replace(finding, label="Slow calls"), observation)
     fix = f"Make {caller} answer without {name}, or use another node. If neither is possible, accept the finding."
     like = "" if observation.has(Trait.WAITS) else kinds.HARD_DEPENDENCY
-    return _explained(replace(finding, label="Failed calls", fix=fix), observation, like)
+    return _add_evidence_like(replace(finding, label="Failed calls", fix=fix), observation, like)
 
 
-def _explained(finding: Finding, observation: Observation, like: str = "") -> Finding:
-    """`like` is the kind of finding whose fixes for libraries apply."""
-    found = recorded_evidence.explained(replace(finding, kind=like or finding.kind), [observation])
+def _add_evidence_like(finding: Finding, observation: Observation, like: str = "") -> Finding:
+    """Adds the run's evidence, and the library fixes of the kind of finding that `like` names."""
+    found = recorded_evidence.add_evidence(replace(finding, kind=like or finding.kind), [observation])
     return replace(found, kind=finding.kind, missing=found.missing if like else "")
 
 
 def _kept_waiting(observation: Observation, journey: Seen) -> bool:
-    """Whether calls got no answer, and the caller was more patient than its users or than half the fault."""
+    """Returns whether calls got no answer, and the caller outwaited its users or half the fault."""
     if not observation.traits & UNANSWERED:
         return False
     if calls := observation.calls:

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from engine.assessment import kinds, rules
-from engine.assessment.advice.outage import OF_APPLICATION, parts_of
+from engine.assessment.advice.outage import OF_APPLICATION, split_failover_outage
 from engine.assessment.diagnosis import rule_checks
 from engine.assessment.finding_evidence import recorded_evidence
 from engine.assessment.plan_parts import PART, SLOW
@@ -20,32 +20,32 @@ from engine.records.verdict import Verdict
 
 
 def findings_of(record: RunRecord) -> list[Finding]:
-    """Returns the most harmful first. A failed run has at least one, unless chaosboard or a rollback failed.
+    """Returns a run's findings, the most harmful first. A failed run has one, unless chaosboard or a rollback failed.
 
     A passed run has only the defects that a busy host can't cause.
     """
     if record.result.verdict is Verdict.UNKNOWN:
         return []
     # A node that got older files has lost writes because of chaosboard, so no rule applies.
-    observations = [] if power_result.restored(record.result.faults) else record.observations
-    certain, likely = reading.read(observations)
-    if not record.observations and not power_result.restored(record.result.faults):
+    observations = [] if power_result.restored_nodes(record.result.faults) else record.observations
+    certain, likely = reading.derive_findings(observations)
+    if not record.observations and not power_result.restored_nodes(record.result.faults):
         observations = record.observations_despite_stalls
-        certain = [each for each in reading.read(observations)[0] if each.is_about(About.LOSSES)]
+        certain = [each for each in reading.derive_findings(observations)[0] if each.is_about(About.LOSSES)]
     certain = [each for each in certain if not _is_premature(each, record)]
-    parts, outage = parts_of(record.result), failover.of_outage(record)
-    limit = failures.of_limit(
+    parts, outage = split_failover_outage(record.result), failover.find_outage_cause(record)
+    limit = failures.find_missed_limit(
         record,
-        failover.with_loss(record, certain),
+        failover.merge_loss_findings(record, certain),
         lambda rank: bool(
-            parts and (failover.explains(parts, rank) or failover.is_part_of_loss(record, rank))
+            parts and (failover.explains_limit(parts, rank) or failover.is_part_of_loss(record, rank))
         ),
     )
     shown = [*certain, *likely] if failures.missed_by_service(record.result) else certain
     if parts and parts.is_over:
         shown = [each for each in shown if not each.is_about(About.FAILED_CALLS)]
     found = [
-        recorded_evidence.explained(each, observations)
+        recorded_evidence.add_evidence(each, observations)
         for each in shown
         if limit or not each.is_risk  # else the limits allow the risk
     ]
@@ -56,12 +56,12 @@ def findings_of(record: RunRecord) -> list[Finding]:
         outage and outage.label not in OF_APPLICATION
     ):  # no defect of the application explains the other parts
         found.append(outage)
-    if (data := failures.of_data(record)) and all(_subject(each) != _subject(data) for each in found):
+    if (data := failures.find_wrong_data(record)) and all(_subject(each) != _subject(data) for each in found):
         found.append(data)
-    found = failover.with_loss(record, found)
-    found += filter(None, [alerts.finding_of(record)])
+    found = failover.merge_loss_findings(record, found)
+    found += filter(None, [alerts.find_alert_problem(record)])
     found.sort(key=lambda each: (each.is_risk, -each.harm))
-    found = [sameness.with_faults(each, record) for each in found]
+    found = [sameness.add_faults_to_repeat(each, record) for each in found]
     return [
         replace(each, experiment=record.experiment_id, situation=timing.situation_of(each, record))
         for each in found
@@ -80,6 +80,7 @@ def why_not_cleared(record: RunRecord, finding: Finding) -> str:
 
 
 def _why_case_stays(record: RunRecord, finding: Finding) -> str:
+    """Returns why this run doesn't clear the finding for one of the faults that showed it, or "" if it does."""
     is_repeat = finding.experiment == record.experiment_id
     if is_repeat and finding.kind in alerts.KINDS:
         return alerts.why_not_gone(record, finding)
@@ -108,7 +109,7 @@ def _why_case_stays(record: RunRecord, finding: Finding) -> str:
         return failures.SHORTER_FAULT
     checks = [checked for checked in checks if finding.role in ("", *checked.observation.roles)]
     if not checks:
-        return sameness.other_role(record, finding)
+        return sameness.describe_other_role(record, finding)
     is_same_test = is_repeat and finding.ends_early is not False
     if not (is_same_test or finding.is_about(About.TIMEOUT)) and all(
         checked.observation.needed < finding.fault_duration for checked in checks
@@ -128,7 +129,7 @@ def _why_case_stays(record: RunRecord, finding: Finding) -> str:
 
 def not_measured(record: RunRecord) -> list[rules.NotMeasured]:
     """Returns why the rules could not tell more about the faults of this run."""
-    if (parts := parts_of(record.result)) and parts.is_over:
+    if (parts := split_failover_outage(record.result)) and parts.is_over:
         return []  # its parts explain the outage
     checks = rule_checks.check_all(record.observations)
     gaps = [gap for checked in checks for gap in checked.gaps if not gap.place]
@@ -142,9 +143,9 @@ def not_measured(record: RunRecord) -> list[rules.NotMeasured]:
 
 
 def _explains_outage(finding: Finding) -> bool:
-    return rules.named(finding.kind).category != rules.DATA and not finding.is_about(About.SIDE_EFFECT)
+    return rules.get_rule(finding.kind).category != rules.DATA and not finding.is_about(About.SIDE_EFFECT)
 
 
 def _is_premature(finding: Finding, record: RunRecord) -> bool:
-    """A service that still fails after a short wait may only be slow to recover."""
+    """Returns whether the run waited too briefly for this finding: the service may only be slow to recover."""
     return finding.is_about(About.NO_RECOVERY) and record.experiment.recovery.timeout < RECOVERY_TIMEOUT

@@ -17,8 +17,8 @@ NARROWING = ("topology", "links", "ports", "path", "method", "after")  # paramet
 
 
 def question_of(planned: Step, fault: Fault, service: Target, result: Result, *, has_callers: bool) -> str:
-    """Returns "" if the fault asks none. `service` is the one whose nodes it hit."""
-    question, is_one = _by_parameters(planned), len(fault.nodes) == 1
+    """Returns the question that a fault of an experiment amounts to, or "". `service` owns the nodes it hit."""
+    question, is_one = _question_by_parameters(planned), len(fault.nodes) == 1
     hits_leader = len(service.nodes) > 1 and _hits_leader(planned, fault, result)
     if question == NODE_KILLED and is_one:
         return LEADER_KILLED if hits_leader else NODE_KILLED
@@ -30,7 +30,7 @@ def question_of(planned: Step, fault: Fault, service: Target, result: Result, *,
     return "frozen-node" if question == HANGING and is_one and has_callers else ""
 
 
-def _by_parameters(planned: Step) -> str:
+def _question_by_parameters(planned: Step) -> str:
     given, question = vars(planned.fault), planned.fault.question(planned.duration)
     share = given.get("share")
     is_partial = any(map(given.get, NARROWING)) or (share is not None and share < 1)
@@ -41,7 +41,7 @@ def _by_parameters(planned: Step) -> str:
 
 
 def _hits_leader(planned: Step, fault: Fault, result: Result) -> bool:
-    """A result has the views of the target's nodes only."""
+    """Returns whether the fault selected the leader, or hit a node of the target that saw itself as leader."""
     views = {view.node: view.sees for view in result.leadership if view.at < fault.injected_at}
     was_seen = not fault.service and any(views.get(node) == node for node in fault.nodes)
     return was_seen or "leader" in planned.fault.nodes

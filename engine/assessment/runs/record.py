@@ -20,9 +20,9 @@ from engine.assessment.plan_parts import (
 )
 from engine.assessment.questions import LEAST, Trait
 from engine.assessment.runs.matching import question_of
-from engine.assessment.signs.observations import Observation, observations
+from engine.assessment.signs.observations import Observation, list_observations
 from engine.experiment import Experiment
-from engine.experiment.reader import shown
+from engine.experiment.reader import format_duration
 from engine.faults import FaultTrait
 from engine.inspection.placement import quorum_from
 from engine.journeys import TIMEOUT
@@ -41,13 +41,13 @@ class RunRecord:
     experiment_id: str
 
     def service(self, name: str = "") -> Target:
-        """By default the target. A destination that is no known service has no nodes."""
+        """Returns the named service, by default the target. An unknown destination gets one without nodes."""
         name = name or self.result.target or self.experiment.target
         return next((service for service in self.services if service.name == name), Target(name, ()))
 
     @cached_property
     def observations(self) -> list[Observation]:
-        """Of the faults that ask a question, took effect, and did not overlap another one."""
+        """Returns an observation for each fault that asks a question, took effect, and overlapped no other."""
         result = replace(self.result, own_load=None)  # else the plan would be slowed down to that load
         plan = Plan(
             self.service(result.user_recovery.service).name,
@@ -55,23 +55,23 @@ class RunRecord:
             services=tuple(map(self._summarize, self.services)),
             journeys=self._journeys(),
         )
-        found = observations(plan, [Try(step.key, self.run, result) for step in plan.steps])
+        found = list_observations(plan, [Try(step.key, self.run, result) for step in plan.steps])
         return list(filter(_is_conclusive, found))
 
     @cached_property
     def observations_despite_stalls(self) -> list[Observation]:
-        """The same as if this host had kept up. They tell only about losses, which a busy host can't cause."""
+        """Returns the observations as if this host had kept up. Use them only for losses, which no stall causes."""
         return replace(self, result=replace(self.result, unmeasured=(), doubt="")).observations
 
     def _summarize(self, service: Target) -> Service:
-        """Only the loss of a zone or host needs the quorum, which follows from the recorded settings."""
+        """Returns a plan's summary of the service, with its recorded quorum if a zone or host is lost."""
         if not any(step.loss for step in self.experiment.faults):
-            return _service(service)
+            return _summarize_service(service)
         recorded = Store(self.result, service.kind, service.name)
         quorum = quorum_from(
             service, lambda name: {n: row.value for row in recorded.values(name) for n in row.nodes}
         )
-        return placement.with_placement(_service(service), service, quorum)
+        return placement.with_placement(_summarize_service(service), service, quorum)
 
     def _steps(self) -> tuple[Step, ...]:
         steps: dict[str, Step] = {}
@@ -88,7 +88,9 @@ class RunRecord:
 
     def _step(self, number: int, fault: Fault) -> Step | None:
         planned, hit = self.experiment.faults[number], self.service(fault.service)
-        timing = {"for": shown(planned.duration)} | ({"until": planned.until.text()} if planned.until else {})
+        timing = {"for": format_duration(planned.duration)} | (
+            {"until": planned.until.text()} if planned.until else {}
+        )
         entries = {"faults": [timing | {fault.name: {"nodes": list(planned.fault.nodes)}}]}
         if planned.loss:
             entry, asked = (
@@ -101,7 +103,7 @@ class RunRecord:
         callers = [hit.name] if to else [each.name for each in self.services if hit.name in each.depends_on]
         if not (question := question_of(planned, fault, hit, self.result, has_callers=bool(callers))):
             return None
-        whole = hit.name if questions.named(question).of_nodes else ALL_CALLS + hit.name
+        whole = hit.name if questions.get_question(question).of_nodes else ALL_CALLS + hit.name
         return Step(
             (f"{hit.name} -> {to.name}" if to else whole) + PART + question,
             hit.name,
@@ -113,7 +115,7 @@ class RunRecord:
         )
 
     def _journeys(self) -> tuple[Journey, ...]:
-        """The result names them all. A stored experiment lacks those of its services."""
+        """Returns the journeys from the result, since a stored experiment lacks those of its services."""
         intervals = {probe.probe: probe.interval for probe in self.result.probes}
         polling = {each.name for each in self.experiment.journeys if any(step.poll for step in each.steps)}
         return tuple(
@@ -129,7 +131,7 @@ class RunRecord:
         )
 
 
-def _service(service: Target) -> Service:
+def _summarize_service(service: Target) -> Service:
     failover = managers.stock_failover(service.kind)
     return Service(
         service.name,
@@ -145,7 +147,7 @@ def _service(service: Target) -> Service:
 
 
 def _is_conclusive(observation: Observation) -> bool:
-    """Whether the fault lasted long enough, and was the only one until users had recovered."""
+    """Returns whether the fault lasted long enough, and was the only one until users had recovered."""
     fault = observation.fault
     others = [other for other in observation.result.faults if other.id not in observation.fault_ids]
     back = (fault.healed_at or observation.end) if observation.has_recovered else observation.last_pass

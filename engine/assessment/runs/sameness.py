@@ -17,7 +17,7 @@ NAMING = ("nodes", "to", "links", "topology")  # parameters that a rename change
 OTHER_SETTINGS = "The experiment's faults have changed. Restore them, or accept the finding."
 
 
-def with_faults(finding: Finding, record: RunRecord) -> Finding:
+def add_faults_to_repeat(finding: Finding, record: RunRecord) -> Finding:
     """Adds what a later run must repeat. The rules have already named the role for a finding with a step."""
     finding = replace(
         finding,
@@ -27,7 +27,7 @@ def with_faults(finding: Finding, record: RunRecord) -> Finding:
     if finding.step or len(record.experiment.faults) != 1 or not record.result.faults:
         return finding
     fault = next((each for each in record.result.faults if each.id == finding.fault), record.result.faults[0])
-    role = roles.needed(_roles(record, fault), fault, len(record.service(fault.service).nodes))
+    role = roles.role_to_repeat(_roles(record, fault), fault, len(record.service(fault.service).nodes))
     return replace(finding, role=role, node=fault.nodes[0] if role else "")
 
 
@@ -39,12 +39,12 @@ def why_different(record: RunRecord, finding: Finding) -> str:
         return OTHER_SETTINGS
     faults = [fault for fault in record.result.faults if not fault.untested]
     if finding.role and faults and not any(finding.role in _roles(record, fault) for fault in faults):
-        return other_role(record, finding)
+        return describe_other_role(record, finding)
     return ""
 
 
-def other_role(record: RunRecord, finding: Finding) -> str:
-    role = roles.in_words(finding.role, record.service(finding.dependency).kind)
+def describe_other_role(record: RunRecord, finding: Finding) -> str:
+    role = roles.describe_role(finding.role, record.service(finding.dependency).kind)
     return f"The problem showed when the fault hit {role}, and this run hit a node with another role."
 
 
@@ -52,11 +52,13 @@ def _roles(record: RunRecord, fault: Fault) -> tuple[str, ...]:
     steps = {f"f{number}": step for number, step in enumerate(record.experiment.faults)}
     if not (step := steps.get(fault.id.partition(".")[0])) or step.fault.destination:
         return ()
-    return roles.of(record.result, fault, step.fault.nodes, record.service(fault.service).kind)
+    return roles.roles_hit(record.result, fault, step.fault.nodes, record.service(fault.service).kind)
 
 
 def _checksums(record: RunRecord) -> list[str]:
-    """Leaves out the times, which may grow, and all names. Which single node a fault hits is a matter of its role."""
+    """Returns a checksum of each fault's settings, without times, which may grow, and without names. Which single node a
+    fault hits is a matter of its role.
+    """
     checksums = []
     for step in record.experiment.faults:
         service = record.service(step.service)

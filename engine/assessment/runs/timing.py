@@ -34,7 +34,7 @@ def situation_of(finding: Finding, record: RunRecord) -> str:
 
 
 def _is_close_to_limit(finding: Finding, record: RunRecord) -> bool:
-    """Whether users recovered about as fast as the finding's limit demands. Their times vary from run to run."""
+    """Returns whether users recovered about as fast as the finding's limit demands. Times vary between runs."""
     expect, recovery = record.experiment.expect, record.result.user_recovery
     times = {
         RECOVER: (recovery.time_to_recover_from_injected, record.experiment.limits.rto),
@@ -46,7 +46,7 @@ def _is_close_to_limit(finding: Finding, record: RunRecord) -> bool:
 
 
 def _moment_of(finding: Finding, record: RunRecord) -> str:
-    """The rules have already decided on findings about effects."""
+    """Returns what the fault must meet to show the finding, such as a write or a failover, or ""."""
     result = record.result
     if finding.effect or finding.is_risk:
         return finding.situation or ""
@@ -70,7 +70,7 @@ def _has_wrong_data(result: Result) -> bool:
 
 
 def _spoiled_new_writes(record: RunRecord, fault: Fault) -> bool:
-    """Whether several writes went wrong that began while a store was down, so that no luck was involved."""
+    """Returns whether several writes went wrong that began while a store was down, which rules out luck."""
     failed = record.service(fault.service)
     if failed.kind == WORKER or failed.depends_on:  # it may have met their jobs only after its restart
         return False
@@ -87,12 +87,12 @@ def _lost_few(result: Result) -> bool:
 
 
 def _may_stop_leader(step: Step) -> bool:
-    """Whether chance picks its node, and a leader with this fault must be replaced."""
+    """Returns whether chance picks the fault's node, and a leader with this fault must be replaced."""
     return step.fault.nodes == ANY_NODE and FaultTrait.NO_ANSWER in step.fault.traits
 
 
 def _cut_off_requests(record: RunRecord) -> bool:
-    """Whether so few requests failed that they may just have been open when a node ended."""
+    """Returns whether so few requests failed that they may just have been open when a node ended."""
     users = record.result.users
     if not (users and users.failed and users.source == "journeys"):
         return False
@@ -102,40 +102,42 @@ def _cut_off_requests(record: RunRecord) -> bool:
     return record.experiment.burst == burst_log.REQUESTS or users.failed <= MAX_OPEN * nodes
 
 
-def recreating(experiment: Experiment, finding: Finding, *, may_move: bool) -> Experiment:
+def recreate_situation(experiment: Experiment, finding: Finding, *, may_move: bool) -> Experiment:
     """Returns the experiment that brings the finding's situation about, on the node that has its role now.
 
     Only with `may_move` does it hit a node that the original could not hit.
     """
-    situation = situations.named(situations.of(finding))
+    situation = situations.get_situation(situations.situation_needed(finding))
 
-    def aimed(number: int, step: Step) -> Step:
+    def aim_step(number: int, step: Step) -> Step:
         nodes = list(step.fault.nodes)
         if situation.hits_leader and _may_stop_leader(step):
             nodes = [roles.LEADER]
         elif finding.fault.partition(".")[0] == f"f{number}" and (may_move or nodes == ANY_NODE):
-            nodes = roles.aimed(nodes, finding.role, finding.node)
+            nodes = roles.aim_at_role(nodes, finding.role, finding.node)
         return (
             step if nodes == list(step.fault.nodes) else replace(step, fault=replace(step.fault, nodes=nodes))
         )
 
-    faults = tuple(aimed(number, step) for number, step in enumerate(experiment.faults))
+    faults = tuple(aim_step(number, step) for number, step in enumerate(experiment.faults))
     return replace(experiment, faults=faults, burst=situation.burst or experiment.burst)
 
 
 def passed_trial(record: RunRecord, finding: Finding) -> Trial:
-    """Of a run that did not show the finding. Only faults like the one that showed it count."""
+    """Returns the trial for a run that did not show the finding. Only faults like the finding's count."""
     result = record.result
     if finding.situation == situations.MARGIN:
         return Trial(record.run, met=int(not _is_close_to_limit(finding, record)))
     same = [each.fault for each in record.observations if each.again.startswith(finding.step)]
     faults = same if finding.step else [f for f in result.faults if f.name in finding.fault_kinds]
-    met = situations.met(result, faults, finding.journey, finding.effect).count(situations.of(finding))
+    met = situations.situations_met(result, faults, finding.journey, finding.effect).count(
+        situations.situation_needed(finding)
+    )
     return Trial(record.run, met=met, has_burst=bool(result.open_work))
 
 
 def has_same_loss(record: RunRecord, finding: Finding) -> bool:
-    """A loss that is now blamed on another service may still be the same defect."""
+    """Returns whether the run lost the same data again, even if another service is now blamed for it."""
     if finding.is_about(About.LIMIT):  # no rule could judge the first run, as after a stall
         is_of_data = finding.situation in (situations.JOB, situations.WRITE)
         return is_of_data and finding.experiment == record.experiment_id and _has_wrong_data(record.result)

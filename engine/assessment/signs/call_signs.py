@@ -16,7 +16,7 @@ FIRST_CALL = 1.0  # seconds of a fault before the first call meets it, beyond th
 
 
 def read_timeout(observation: Observation) -> float | None:
-    """Results of format 3 have one timeout for connecting and reading."""
+    """Returns the caller's measured read timeout. Results of format 3 have one for connecting and reading."""
     if not (calls := observation.calls):
         return None
     return calls.read_timeout or (None if calls.connect_timeout else calls.gave_up_after)
@@ -28,25 +28,25 @@ def unfinished_wait(observation: Observation) -> float | None:
     return max(filter(None, (calls.waiting_for, calls.died_after)), default=None) if calls else None
 
 
-def polling(seen: Observation) -> list[str]:
+def polling_journeys(seen: Observation) -> list[str]:
     """Returns the journeys whose passes last longer and make more calls by themselves while they wait."""
     return [journey.name for journey in seen.plan.journeys if journey.polls]
 
 
 def is_within_timeout(observation: Observation, waited: float) -> bool:
-    """Whether the caller was seen to give up calls after about as long as this one had waited."""
+    """Returns whether the caller was seen to give up calls after about `waited` seconds or more."""
     calls = observation.calls
     timeouts = (calls.gave_up_after, calls.read_timeout, calls.connect_timeout) if calls else ()
     return any(timeout and waited <= timeout + LATE for timeout in timeouts)
 
 
 def endless_wait(seen: Observation) -> float | None:
-    """How long a call had waited at the rollback, if that is too long. Where calls don't show it, a pass may."""
+    """Returns the seconds that a call, or else a pass, had waited at the rollback, if that is too long."""
     calls = seen.calls
     if (waited := unfinished_wait(seen) or 0.0) >= NO_TIMEOUT and not is_within_timeout(seen, waited):
         return waited
     # A broker's client may give up a connection, and send again on the next one while the user goes on waiting.
-    may_resend = kinds.of(paths.service(seen.plan, seen.dependency).kind).is_broker
+    may_resend = kinds.facts_of(paths.service(seen.plan, seen.dependency).kind).is_broker
     if calls and (calls.longest_shared_wait or 0.0) < NO_TIMEOUT and not may_resend:
         return None
     rates = {journey.name: journey.rate for journey in seen.plan.journeys}
@@ -55,7 +55,7 @@ def endless_wait(seen: Observation) -> float | None:
         for journey in seen.journeys
         if journey.under.longest is not None
         and seen.chain(journey)
-        and (journey.under.timed_out or journey.name not in polling(seen))
+        and (journey.under.timed_out or journey.name not in polling_journeys(seen))
         # A pass that began later may only have queued behind passes that did give up.
         and journey.under.longest
         >= max(NO_TIMEOUT, seen.duration - FIRST_CALL - 1 / rates.get(journey.name, 1))
@@ -64,7 +64,7 @@ def endless_wait(seen: Observation) -> float | None:
 
 
 def why_no_wait_is_known(seen: Observation) -> str:
-    """Of a hanging dependency without a sign: "" where the caller was seen to give up."""
+    """Returns why a hang showed neither a timeout nor its lack, or "" if the caller was seen to give up."""
     calls = seen.calls
     longest = max((journey.under.longest or 0.0 for journey in seen.journeys), default=0.0)
     waited = (calls and calls.waiting_for) or 0.0
@@ -97,17 +97,17 @@ def why_no_wait_is_known(seen: Observation) -> str:
 
 
 def calls_of(seen: Observation, journey: Seen) -> CallsOfJourney | None:
-    """None also where the journey does not wait for the caller: its calls only happen to fall into a pass."""
+    """Returns the journey's calls, or None if it doesn't wait for the caller and only coincides with them."""
     if not seen.calls or seen.chain(journey) is None or paths.in_background(seen.plan, seen.step.service):
         return None
     return next((own for own in seen.calls.journeys if own.journey == journey.name), None)
 
 
-def rounded(calls: float | None) -> float | None:
+def round_if_nearly_whole(calls: float | None) -> float | None:
     return float(round(calls)) if calls and abs(calls - round(calls)) <= WHOLE * calls else calls
 
 
-def spread(figures: Iterable[float | None]) -> list[float]:
+def range_if_disagreeing(figures: Iterable[float | None]) -> list[float]:
     """Returns the lowest and the highest figure, or nothing where they agree."""
     known = sorted(figure for figure in figures if figure is not None)
     return [known[0], known[-1]] if known and known[-1] - known[0] > AGREEING * known[-1] else []

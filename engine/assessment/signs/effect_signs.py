@@ -6,7 +6,7 @@ from engine.assessment import paths
 from engine.assessment.questions import Trait, lost_responses
 from engine.assessment.signs.observations import Observation, Seen
 from engine.formats import text
-from engine.judge.journey_outcomes.journey_words import Fate, Writes, described
+from engine.judge.journey_outcomes.journey_words import Fate, Writes, describe_writes
 from engine.records.verdict import Verdict
 
 CHECK_THE_EFFECT = "Check that each request saves its own entry, and that the data check finds it."
@@ -14,7 +14,7 @@ _REMEDIES = {Fate.LOST_WITHOUT_FAULT: CHECK_THE_EFFECT, Fate.QUEUED: "Lower the 
 
 
 def too_few_passes(seen: Observation, journeys: Sequence[Seen]) -> str:
-    """Responses are lost at random. In words, where chance may have spared those that matter; else ""."""
+    """Returns a sentence if so few passes met the randomly lost responses that luck may have spared them."""
     if not seen.has(Trait.LOSES_RESPONSES):
         return ""
     enough = lost_responses(paths.service(seen.plan, seen.dependency).kind).passes
@@ -25,9 +25,9 @@ def too_few_passes(seen: Observation, journeys: Sequence[Seen]) -> str:
     return f"Duplicates: the fault hit {passes} of the {enough} requests of journey {few[0].name} needed to rule them out"
 
 
-def unread(seen: Observation) -> str:
-    """The effects that the run could not count, in words; "" where it counted all."""
-    if not (uncounted := _uncounted(seen)):
+def why_effects_unread(seen: Observation) -> str:
+    """Returns a sentence about the effects that the run could not count, or "" if it counted all."""
+    if not (uncounted := _uncounted_writes(seen)):
         return ""
     if uncounted[0].fate in _REMEDIES:
         return uncounted[0].sentence
@@ -36,12 +36,12 @@ def unread(seen: Observation) -> str:
 
 
 def remedy_for_unread(observation: Observation) -> str:
-    return _REMEDIES.get(_uncounted(observation)[0].fate, "See the run for the cause.")
+    return _REMEDIES.get(_uncounted_writes(observation)[0].fate, "See the run for the cause.")
 
 
-def _uncounted(observation: Observation) -> list[Writes]:
+def _uncounted_writes(observation: Observation) -> list[Writes]:
     return [
-        described(journey.name, effect, names_journey=True)
+        describe_writes(journey.name, effect, names_journey=True)
         for journey in observation.journeys
         for effect in journey.whole.effects
         if effect.verdict is Verdict.UNKNOWN

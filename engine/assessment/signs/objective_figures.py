@@ -25,10 +25,10 @@ class Outage(NamedTuple):
 
 
 def loss_under(observations: Sequence[Observation]) -> DataLoss:
-    """Takes observations of one question in one run. Its faults count together, such as a partition and a kill."""
+    """Returns the data lost under one question of one run. Its faults, such as a cut and a kill, count together."""
     first = observations[0]
     if first.step.writes_data:
-        lost = measured.lost(first.result)
+        lost = measured.count_lost_writes(first.result)
         if lost and first.result.operations:
             return DataLoss(lost, first.result.operations.lost_span)
         return DataLoss(lost, None if lost is None else 0.0)
@@ -52,7 +52,7 @@ def loss_under(observations: Sequence[Observation]) -> DataLoss:
 
 
 def outage_under(observation: Observation) -> Outage:
-    """Of a store's workload, or else of the journey that took longest."""
+    """Returns the outage of a store's workload, or else of the journey that took longest to recover."""
     if observation.step.writes_data:
         return _pause_of_writes(observation)
     journeys = [journey.under for journey in observation.journeys]
@@ -72,7 +72,7 @@ def outage_under(observation: Observation) -> Outage:
 
 
 def _wait_for_work(backlog: Backlog, of_run: Recovery) -> Outage:
-    """If the run's recovery ended with this backlog, its time also covers the errors that came before."""
+    """Returns a backlog as an outage. If the run's recovery ended with it, it includes the errors before."""
     is_last = of_run.work in ENDS_WITH_BACKLOG and of_run.recovered_at == backlog.end
     seconds = of_run.time_to_recover_from_injected if is_last else backlog.excess
     return Outage(seconds, backlog.after_rollback, is_lower_bound=backlog.is_lower_bound)
@@ -81,7 +81,7 @@ def _wait_for_work(backlog: Backlog, of_run: Recovery) -> Outage:
 def _pause_of_writes(observation: Observation) -> Outage:
     if not observation.result.faults:
         return Outage(None)
-    if not (pause := measured.pause(observation.result)):
+    if not (pause := measured.longest_write_pause(observation.result)):
         return Outage(0.0)
     if not pause.resumed:
         return Outage(None, has_ended=False)

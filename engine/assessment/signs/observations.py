@@ -13,9 +13,9 @@ from engine.assessment.plan_parts import CHECK, HANGING, HELD_CALLS, PART, Plan,
 from engine.assessment.plan_tuning import pace
 from engine.assessment.progress.question_answers import (
     JOURNEY_REMEDIES,
-    answers,
+    has_exited_node,
     is_in_doubt,
-    left_exited,
+    reasons_unanswered,
     unknown_journeys,
 )
 from engine.assessment.questions import Trait
@@ -51,7 +51,7 @@ class Seen(NamedTuple):
 
     @property
     def failed(self) -> int:
-        """Passes."""
+        """Returns the number of passes that failed."""
         return round(self.under.passes * self.failed_share)
 
     @property
@@ -78,21 +78,21 @@ class Observation:
 
     @cached_property
     def traits(self) -> Trait:
-        traits = questions.named(self.question).traits
+        traits = questions.get_question(self.question).traits
         return traits & ~Trait.UNAVAILABLE if self.hit_nothing else traits
 
     @property
     def hit_nothing(self) -> bool:
-        """Whether the caller had no open connection, or made no lookup, for a fault that allows that."""
+        """Returns whether the caller had no open connection, or made no lookup, for a fault that allows that."""
         return self.fault.hit_nothing
 
     def has(self, trait: Trait) -> bool:
-        """Whether its question has the trait."""
+        """Returns whether the fault's question has the trait."""
         return trait in self.traits
 
     @property
     def circumstance(self) -> str:
-        """`while db was down`."""
+        """Returns words such as `while db was down`."""
         if self.is_deletion:
             return f"when a pod of {self.dependency} was deleted"
         if self.fault.has(FaultTrait.DROPS_UNSYNCED) and not self.step.writes_data:
@@ -102,7 +102,7 @@ class Observation:
 
     @property
     def afterwards(self) -> str:
-        """`after db was back`."""
+        """Returns words such as `after db was back`."""
         name = self.step.lost_place or self.dependency
         return (
             f"after the disk of {name} had room again"
@@ -112,19 +112,19 @@ class Observation:
 
     @property
     def is_deletion(self) -> bool:
-        """Whether a graceful deletion of a pod stood in for a kill."""
+        """Returns whether a graceful deletion of a pod stood in for a kill."""
         return self.has(Trait.KILLS) and self.dependency in self.step.deletes_pods_of
 
     @cached_property
     def again(self) -> str:
-        """The key of the step that asks only this question. For one held call, that is the hang of its arrow."""
+        """Returns the key of the step that asks only this question. For a held call, that is its arrow's hang."""
         if self.has(Trait.HOLDS_ONE_CALL):
             return f"{self.step.key}{PART}{HANGING}"
         return self.step.only([self.question]).key
 
     @property
     def subject(self) -> tuple[str, ...]:
-        """What a later run must have in common with this one to replace it."""
+        """Returns what a later run must have in common with this one to replace it."""
         return (self.again, self.step.service, self.dependency) if self.part else (self.again,)
 
     @property
@@ -133,24 +133,24 @@ class Observation:
 
     @property
     def on_nodes(self) -> bool:
-        """Whether the fault hit the dependency itself, and not the calls of one caller."""
+        """Returns whether the fault hit the dependency itself, and not the calls of one caller."""
         return self.step.service == self.step.dependency
 
     @property
     def fault_ids(self) -> tuple[str, ...]:
-        """The id of its fault, or those of all parts of a lost zone or host."""
+        """Returns the id of the fault, or the ids of all parts of a lost zone or host."""
         return tuple(self.step.questions) if self.step.lost_place else (self.fault.id,)
 
     @property
     def first_fault(self) -> Fault:
-        """The partition that has prepared the kill of a leader, or else the fault itself."""
+        """Returns the partition that has prepared the kill of a leader, or else the fault itself."""
         if not self.has(Trait.STOPS_REPLICATION):
             return self.fault
         return next(fault for fault in self.result.faults if self.step.question(fault.id) == self.question)
 
     @property
     def end(self) -> float:
-        """When the rollback began."""
+        """Returns the time at which the rollback began."""
         return self.fault.healing_at or self.fault.healed_at or self.fault.injected_at
 
     @property
@@ -158,24 +158,26 @@ class Observation:
         return self.end - self.fault.injected_at
 
     @property
-    def _planned(self) -> Json:
+    def _planned_fault(self) -> Json:
         number = list(self.step.questions).index(self.fault.id.partition(".")[0])
         fault: Json = self.step.faults[number]
         return fault
 
     @property
     def roles(self) -> tuple[str, ...]:
-        """The roles that the fault's nodes had. A question about a store names the role itself."""
+        """Returns the roles that the fault's nodes had. A question about a store names the role itself."""
         if self.part or self.step.writes_data or self.step.lost_place or not self.on_nodes:
             return ()
-        parameters = next((each for each in self._planned.values() if isinstance(each, dict)), {})
+        parameters = next((each for each in self._planned_fault.values() if isinstance(each, dict)), {})
         nodes = parameters.get("nodes", [])
         kind = paths.service(self.plan, self.dependency).kind
-        return roles.of(self.result, self.fault, nodes if isinstance(nodes, list) else [str(nodes)], kind)
+        return roles.roles_hit(
+            self.result, self.fault, nodes if isinstance(nodes, list) else [str(nodes)], kind
+        )
 
     @property
     def is_inconclusive(self) -> bool:
-        """Whether the run has no verdict. It does not count if only the fault of another question had no effect."""
+        """Returns whether the run has no verdict, unless only another question's fault had no effect."""
         if self.part or self.result.verdict is not Verdict.UNKNOWN:
             return False
         untested = {self.step.question(fault.id) for fault in self.result.faults if fault.untested}
@@ -184,22 +186,22 @@ class Observation:
 
     @property
     def needed(self) -> float:
-        """The planned seconds of the fault with all its pulses, or fewer where it had its answer sooner."""
+        """Returns the planned seconds of the fault with all its pulses, or fewer if it had its answer sooner."""
         if self.part or self.step.writes_data:
             return 0.0
-        limit = units.parse(self._planned["for"], "duration")
-        return round(min(limit, self.duration), 1) if "until" in self._planned else limit
+        limit = units.parse(self._planned_fault["for"], "duration")
+        return round(min(limit, self.duration), 1) if "until" in self._planned_fault else limit
 
     @property
     def cut_after(self) -> float | None:
-        """The fault's limit, if that has ended it."""
+        """Returns the fault's time limit in seconds, if that limit has ended it."""
         if self.step.writes_data:  # its rules say themselves whether the fault was long enough
             return None
-        limit = units.parse(self._planned["for"], "duration")
+        limit = units.parse(self._planned_fault["for"], "duration")
         return limit if self.needed > limit - LAST_LOOK else None
 
     def is_cut_before(self, seconds: float) -> bool:
-        """Whether the fault's limit is below `seconds`, as by a guard rail, and has ended it before it had its answer."""
+        """Returns whether a limit below `seconds`, such as a guard rail, ended the fault before it had its answer."""
         return self.cut_after is not None and self.cut_after < seconds
 
     @property
@@ -208,13 +210,13 @@ class Observation:
 
     @property
     def recovery_doubt(self) -> str:
-        """Why the run can't tell when the journeys recovered, as when this host was overloaded; "" if it can."""
+        """Returns why the run can't tell when the journeys recovered, such as an overloaded host, or ""."""
         own = (p for p in self.result.probes if p.journey or not self.plan.journeys)
         return self.result.doubt if any(probe.in_doubt for probe in own) else ""
 
     @cached_property
     def unknown_journeys(self) -> dict[str, Reason]:
-        """Why the run can't tell what the fault did to a journey, by its name."""
+        """Returns why the run can't tell what the fault did to a journey, by the journey's name."""
         if self.part or self.has(Trait.HOLDS_ONE_CALL):
             return {}
         pulses = [fault for fault in self.result.faults if self.step.question(fault.id) == self.question]
@@ -222,7 +224,7 @@ class Observation:
 
     @property
     def last_pass(self) -> float:
-        """When the run stopped waiting for the recovery."""
+        """Returns the time at which the run stopped waiting for the recovery."""
         ends = (phase.end for phase in self.result.phases if phase.name == "recovery")
         return next(ends, self.result.duration or self.end)
 
@@ -232,7 +234,7 @@ class Observation:
 
     @property
     def is_hardly_hit(self) -> bool:
-        """Whether a dependency that is seldom called got too few calls to say that the journeys do without it."""
+        """Returns whether a seldom called dependency got too few calls to show that journeys do without it."""
         calls = self.calls
         return bool(
             calls
@@ -245,12 +247,12 @@ class Observation:
 
     @property
     def _hit_for(self) -> float:
-        """Seconds from the first call that the fault hit to its rollback."""
+        """Returns the seconds from the first call that the fault hit to its rollback."""
         return self.end - self.calls.first_at if self.calls and self.calls.first_at else self.duration
 
     @property
     def more_passes(self) -> str:
-        """The remedy where a fault met too few passes, without a period."""
+        """Returns the remedy for a fault that met too few passes, without a period."""
         is_lowered = self.result.own_load and self.result.own_load.max_rate
         return "Add capacity or raise the rate limit" if is_lowered else "Raise the rates of the journeys"
 
@@ -259,7 +261,7 @@ class Observation:
         return [row for row in self._rows("exits", service) if workers or not row.get("worker")]
 
     def events(self, service: str) -> list[Json]:
-        """Returns the Kubernetes events of the service's pods in the same period."""
+        """Returns the Kubernetes events of the service's pods, from the injection until the next fault."""
         return [row for row in self._rows("events", service) if "reason" in row]
 
     def _rows(self, collector: str, service: str) -> list[Json]:
@@ -274,18 +276,18 @@ class Observation:
 
     @property
     def restarts(self) -> list[Json]:
-        """How the nodes took the restarts of its question in this run."""
+        """Returns the rows that tell how the nodes took this question's restarts."""
         rows = self.result.measurements.get("restarts", ())
         return [row for row in rows if self.step.question(row["fault"]) == self.question]
 
     def figure(self, name: str) -> int:
-        """What the fault has counted, on all its nodes."""
+        """Returns the sum of one of the fault's counters over all its nodes."""
         rows = self.result.measurements.get("figures", ())
         return sum(row.get(name, 0) for row in rows if row["fault"] == self.fault.id)
 
     @property
     def until(self) -> Until:
-        return Until.read(self._planned["until"]) if "until" in self._planned else Until()
+        return Until.read(self._planned_fault["until"]) if "until" in self._planned_fault else Until()
 
     def crashes(self, service: str) -> list[Json]:
         """Returns the exits of nodes and of their workers that no fault asked for."""
@@ -293,19 +295,19 @@ class Observation:
         return [row for row in rows if not row.get("caused", service == self.dependency)]
 
     def chain(self, journey: Seen) -> list[paths.Call] | None:
-        """The calls by which the journey meets the fault; None where the map shows no way."""
+        """Returns the calls by which the journey meets the fault, or None if the map shows no way."""
         way = paths.path(self.plan, journey.service, self.step.service)
         return way if way is None or self.on_nodes else [*way, (self.step.service, self.dependency)]
 
     def caller(self, journey: Seen) -> str:
-        """The service that made the failing calls for the journey."""
+        """Returns the service that made the failing calls for the journey."""
         if not self.on_nodes:
             return self.step.service
         chain = self.chain(journey)
         return chain[-1][0] if chain else self.step.service
 
     def is_lasting(self, journey: Seen) -> bool:
-        """Whether the journey failed until the rollback, and not only until a breaker opened or a failover ended."""
+        """Returns whether the journey failed until the rollback, not only until a breaker or a failover helped."""
         if self.hit_nothing or self.has(Trait.BREAKS_CONNECTIONS):  # the dependency itself was of use
             return False
         if self.has(Trait.HOLDS_ONE_CALL):  # its only pass has waited to the end
@@ -319,38 +321,41 @@ class Observation:
         )
 
 
-def observations(plan: Plan, tries: Sequence[Try]) -> list[Observation]:
-    """In the order of the runs and their faults. Tries of steps that the plan lacks are left out."""
+def list_observations(plan: Plan, tries: Sequence[Try]) -> list[Observation]:
+    """Returns an observation for each fault that proves something, in order. Steps that the plan lacks are left out."""
     found = []
     for tried in pace.Pacing(plan, tries).tries:
         with suppress(KeyError):
             found.append((plan.step(tried.step), tried))
     return [
-        replace(seen, healed_idle=after is not None and _found_well(*after) and not left_exited(seen.result))
+        replace(
+            seen,
+            healed_idle=after is not None and _is_passed_check(*after) and not has_exited_node(seen.result),
+        )
         for (step, tried), after in zip(found, [*found[1:], None], strict=False)
-        for seen in _of_run(plan, step, tried)
+        for seen in _observe_run(plan, step, tried)
     ]
 
 
-def _found_well(step: Step, tried: Try) -> bool:
+def _is_passed_check(step: Step, tried: Try) -> bool:
     return step.key == CHECK and tried.result.started and tried.result.ending == "finished"
 
 
-def _of_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
-    """Ends with a fault that a journey did not recover from: later ones would be blamed for it."""
+def _observe_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
+    """Yields a run's observations, up to a fault without a recovery: later ones would be blamed for it."""
     if tried.result.own_load:
-        plan = pace.as_run(plan, tried.result)
+        plan = pace.plan_at_run_load(plan, tried.result)
         step = plan.step(step.key)
-    result, spoiled = tried.result, answers(step, tried.result)
+    result, spoiled = tried.result, reasons_unanswered(step, tried.result)
     if step.writes_data:
         if spoiled and not any(spoiled.values()) and not step.is_repeat:
             yield Observation(plan, step, tried.run, result, _main_fault(step, result), ())
         return
     if result.traced_arrows:
-        yield from _of_table(plan, step, tried) if not any(spoiled.values()) else ()
+        yield from _observe_call_table(plan, step, tried) if not any(spoiled.values()) else ()
         return
     if step.key == HELD_CALLS:
-        yield from _of_held_calls(plan, step, tried) if not any(spoiled.values()) else ()
+        yield from _observe_held_calls(plan, step, tried) if not any(spoiled.values()) else ()
         return
     last = {step.question(fault.id): fault for fault in result.faults}
     in_order = sorted(result.faults, key=lambda fault: fault.injected_at)
@@ -358,9 +363,13 @@ def _of_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
         in_order = [fault for fault in in_order if step.question(fault.id)][-1:]
     for fault in in_order:
         question = step.question(fault.id)
-        if questions.named(question).traits & questions.LIFECYCLE and fault is not last[question]:
+        if questions.get_question(question).traits & questions.LIFECYCLE and fault is not last[question]:
             continue  # the last restart stands for the faults that prepare it
-        journeys = _journeys(step, result, fault) if plan.journeys else _checks(plan.entry, result, fault)
+        journeys = (
+            _journeys_under(step, result, fault)
+            if plan.journeys
+            else _checks_as_journey(plan.entry, result, fault)
+        )
         seen = Observation(plan, step, tried.run, result, fault, tuple(journeys))
         if seen.has(Trait.STOPS_REPLICATION) and fault == seen.first_fault:
             continue
@@ -374,11 +383,11 @@ def _of_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
 def _main_fault(step: Step, result: Result) -> Fault:
     """Returns the fault that stands for a run on a store. One on its coordinator may only prepare that."""
     faults = [fault for fault in result.faults if not fault.service] or result.faults or [NO_FAULT]
-    return faults[-1] if Trait.REPEATS_FAILOVER in questions.named(step.asked[0]).traits else faults[0]
+    return faults[-1] if Trait.REPEATS_FAILOVER in questions.get_question(step.asked[0]).traits else faults[0]
 
 
-def _of_table(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
-    for part in observed.parts(tried.result):
+def _observe_call_table(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
+    for part in observed.split_into_parts(tried.result):
         result, (caller, dependency) = part.result(tried.result), (part.arrow.service, part.arrow.dependency)
         fault = result.faults[0]
         journeys = (
@@ -389,18 +398,18 @@ def _of_table(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
         yield Observation(plan, own, tried.run, result, fault, tuple(journeys), part=part)
 
 
-def _of_held_calls(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
-    for call, result in held_calls.parts(plan, step, tried.result):
+def _observe_held_calls(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
+    for call, result in held_calls.split_by_held_call(plan, step, tried.result):
         caller, dependency = call.arrow
         own = replace(
             step, key=f"{caller} -> {dependency}", service=caller, dependency=dependency, callers=(caller,)
         )
         yield Observation(
-            plan, own, tried.run, result, call.fault, tuple(_journeys(step, result, call.fault))
+            plan, own, tried.run, result, call.fault, tuple(_journeys_under(step, result, call.fault))
         )
 
 
-def _journeys(step: Step, result: Result, fault: Fault) -> Iterator[Seen]:
+def _journeys_under(step: Step, result: Result, fault: Fault) -> Iterator[Seen]:
     outages = {probe.probe: probe.outages for probe in result.probes if probe.journey}
     for whole in result.journeys:
         for under in whole.faults:
@@ -409,8 +418,8 @@ def _journeys(step: Step, result: Result, fault: Fault) -> Iterator[Seen]:
                 yield Seen(name, service, whole, under, outages.get(whole.name, ()))
 
 
-def _checks(entry: str, result: Result, fault: Fault) -> Iterator[Seen]:
-    """Without journeys, the checks of the entry service stand in for one."""
+def _checks_as_journey(entry: str, result: Result, fault: Fault) -> Iterator[Seen]:
+    """Yields the entry service's health checks in the form of a journey, for a plan that has none."""
     start, end = fault.injected_at, fault.healing_at or fault.injected_at
     healed = fault.healed_at or end
     for probe in probes_of(result, entry)[:1]:
@@ -441,7 +450,9 @@ def probes_of(result: Result, service: str) -> list[Recovery]:
 
 
 def _proves_something(seen: Observation) -> bool:
-    """A fault whose effect no driver measured needs a journey or a probe that felt it."""
+    """Returns whether the fault took effect and is not stuck. Unless a driver measured the effect, a journey or a probe
+    must have felt it.
+    """
     fault, evidence = seen.fault, seen.result.evidence
     took_effect = (
         fault.effect
@@ -453,7 +464,7 @@ def _proves_something(seen: Observation) -> bool:
 
 
 def latest_of(every: Sequence[Observation]) -> list[Observation]:
-    """The last one for each question at the usual load."""
+    """Returns the last observation of each question at the usual load."""
     usual = [
         seen for seen in every if not questions.is_search(seen.step) and not (seen.part and seen.part.shown)
     ]

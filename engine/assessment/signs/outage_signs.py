@@ -6,7 +6,7 @@ NOTICED = 2.0  # seconds after a rollback, within which a check has met a depend
 
 
 def is_back(seen: Observation) -> bool:
-    """Whether the dependency answered its own checks at the end of the run. Without checks, the rollback counts."""
+    """Returns whether the dependency passed its checks at the run's end, or was rolled back if it has none."""
     if not seen.on_nodes:
         return True
     return seen.fault.state == "clean" and all(

@@ -14,7 +14,7 @@ from engine.assessment.plan_parts import Case, Plan, Trial, Try
 from engine.assessment.questions import Trait
 from engine.assessment.result import Finding
 from engine.assessment.rules import About
-from engine.assessment.signs.observations import Observation, observations
+from engine.assessment.signs.observations import Observation, list_observations
 from engine.assessment.signs.proof import clean_runs, situations
 from engine.assessment.signs.sign import Sign
 
@@ -29,41 +29,44 @@ class Reading(NamedTuple):
     unconfirmed: list[Finding]
 
 
-def signs(plan: Plan, tried: Try) -> list[Finding]:
-    """What one run shows, whether or not it needs a second one."""
-    findings, unconfirmed = read(observations(plan, [tried]))
-    return _ranked([*findings, *unconfirmed])
+def findings_of_try(plan: Plan, tried: Try) -> list[Finding]:
+    """Returns what one run shows, whether or not it needs a second run to confirm it."""
+    findings, unconfirmed = derive_findings(list_observations(plan, [tried]))
+    return _rank_by_harm([*findings, *unconfirmed])
 
 
-def doubted(plan: Plan, tries: Sequence[Try]) -> list[str]:
-    """The keys of the steps to run again, each with one question."""
-    return list(dict.fromkeys(finding.step for finding in read(observations(plan, tries)).unconfirmed))
+def steps_to_confirm(plan: Plan, tries: Sequence[Try]) -> list[str]:
+    """Returns the keys of the steps to run again for the unconfirmed findings, each with one question."""
+    return list(
+        dict.fromkeys(finding.step for finding in derive_findings(list_observations(plan, tries)).unconfirmed)
+    )
 
 
-def passed(finding: Finding, plan: Plan, tries: Sequence[Try]) -> bool:
-    """Whether the latest run that could show the finding did not, and no other question still shows it.
+def is_finding_fixed(finding: Finding, plan: Plan, tries: Sequence[Try]) -> bool:
+    """Returns whether the latest run that could show the finding did not, and no other question shows it.
 
     A finding that depends on timing also needs runs that rule out luck.
     """
-    every = FixedHistory(observations(plan, tries))
-    is_clear = observed.table(every, read(every).unconfirmed).closes(finding)
-    return is_clear and clean_runs.rule_out_luck(finding, clean_runs.of(every.checks))
+    every = FixedHistory(list_observations(plan, tries))
+    is_clear = observed.build_observed_table(every, derive_findings(every).unconfirmed).closes(finding)
+    return is_clear and clean_runs.is_luck_ruled_out(finding, clean_runs.list_clean_runs(every.checks))
 
 
-def read(every: Sequence[Observation]) -> Reading:
+def derive_findings(every: Sequence[Observation]) -> Reading:
+    """Joins the signs of all observations into confirmed and unconfirmed findings, one for each cause."""
     by_key: dict[str, list[Sign]] = {}
     checks = check_all(every)
     for checked in checks:
         for sign in checked.signs:
             by_key.setdefault(sign.finding.key, []).append(sign)
     standing = {key for key, own in by_key.items() if _is_confirmed(own) or not _is_refuted(own, checks)}
-    causes, covered = _causes(checks, standing)
+    causes, covered = _split_causes_from_symptoms(checks, standing)
     _join_crashes(causes, covered)
     reading = Reading([], [])
     for key, own in causes.items():
-        found = _with_trials(_joined(own, covered.get(key, [])), checks)
+        found = _mark_if_by_chance(_merge_signs(own, covered.get(key, [])), checks)
         (reading.findings if _is_confirmed(own) else reading.unconfirmed).append(found)
-    return Reading(_ranked(reading.findings), _ranked(reading.unconfirmed))
+    return Reading(_rank_by_harm(reading.findings), _rank_by_harm(reading.unconfirmed))
 
 
 def _is_confirmed(own: Sequence[Sign]) -> bool:
@@ -71,13 +74,13 @@ def _is_confirmed(own: Sequence[Sign]) -> bool:
 
 
 def _is_refuted(own: Sequence[Sign], checks: Sequence[Checked]) -> bool:
-    """Of the signs of a single run."""
+    """Returns whether at least two other runs have ruled out what the signs of a single run show."""
     found = _most_direct(own).finding
     others = {checked.observation.run for checked in checks if _clears(checked, found)} - {found.run}
     return len(others) >= AGREEING
 
 
-def _causes(
+def _split_causes_from_symptoms(
     checks: Sequence[Checked], standing: Collection[str]
 ) -> tuple[dict[str, list[Sign]], dict[str, list[str]]]:
     """Returns the signs that no other finding explains, and for each finding the keys of those that it does.
@@ -85,7 +88,7 @@ def _causes(
     A finding explains a sign only if the same fault showed both.
     """
     signs = [
-        (sign, _fault(checked.observation))
+        (sign, _fault_identity(checked.observation))
         for checked in checks
         for sign in checked.signs
         if sign.finding.key in standing
@@ -102,9 +105,9 @@ def _causes(
 
 
 def _join_crashes(causes: dict[str, list[Sign]], covered: dict[str, list[str]]) -> None:
-    """A finding whose key tells little about its cause, as a crash without a traceback, joins one that it may be."""
+    """Merges each finding with a vague key, such as a crash without a traceback, into one that it may be."""
     for vague in [
-        key for end in ("", key_suffixes.LIBRARY) for key in causes if key_suffixes.suffix(key) == end
+        key for end in ("", key_suffixes.LIBRARY) for key in causes if key_suffixes.suffix_of_key(key) == end
     ]:
         if exact := next((key for key in causes if key != vague and may_be_same(key, vague)), None):
             causes[exact] += [
@@ -114,8 +117,8 @@ def _join_crashes(causes: dict[str, list[Sign]], covered: dict[str, list[str]]) 
             covered.setdefault(exact, []).extend(covered.pop(vague, ()))
 
 
-def _fault(observation: Observation) -> tuple[str, str]:
-    """A hang counts as one fault, whether it begins before the handshake, after it, or on open connections only."""
+def _fault_identity(observation: Observation) -> tuple[str, str]:
+    """Returns what identifies the fault. All hangs of a step count as one, wherever in a call they begin."""
     is_hang = observation.has(Trait.SILENT) or observation.has(Trait.SILENCES_OPEN)
     return observation.step.whole, "" if is_hang else observation.question
 
@@ -125,7 +128,7 @@ def _most_direct(own: Sequence[Sign]) -> Sign:
     return max(reversed(own), key=lambda sign: sign.directness)
 
 
-def _joined(own: Sequence[Sign], covers: Sequence[str]) -> Finding:
+def _merge_signs(own: Sequence[Sign], covers: Sequence[str]) -> Finding:
     shown = _most_direct(own).finding
     every = [shown, *(sign.finding for sign in own)]
     return replace(
@@ -147,15 +150,17 @@ def other_cases(shown: Finding, every: Sequence[Finding]) -> tuple[Case, ...]:
 
 
 def _has_own_case(finding: Finding) -> bool:
-    """Single calls have `shown_by`, any hang proves a timeout, and any fault shows an application's risk."""
-    question = questions.named(finding.question)
+    """Returns whether the finding's own fault must pass to close it. Single calls have `shown_by` instead, any hang
+    proves a timeout, and any fault shows an application's risk.
+    """
+    question = questions.get_question(finding.question)
     if finding.call or finding.is_about(About.TIMEOUT) or (finding.is_risk and not question.of_cluster):
         return False
     return bool(finding.step) and not question.traits & UNREPEATED
 
 
-def _with_trials(finding: Finding, checks: Sequence[Checked]) -> Finding:
-    """A defect that its own fault showed only in some runs depends on chance, so one more pass proves nothing."""
+def _mark_if_by_chance(finding: Finding, checks: Sequence[Checked]) -> Finding:
+    """Marks a defect that its fault showed only in some runs, so that one more pass proves nothing."""
     if finding.situation or finding.is_risk or not _has_own_case(finding):
         return finding
     own = [checked for checked in checks if checked.observation.again == finding.step]
@@ -166,7 +171,7 @@ def _with_trials(finding: Finding, checks: Sequence[Checked]) -> Finding:
     return finding if is_steady else replace(finding, situation=situations.CHANCE, trials=later)
 
 
-def _ranked(findings: Sequence[Finding]) -> list[Finding]:
+def _rank_by_harm(findings: Sequence[Finding]) -> list[Finding]:
     return sorted(findings, key=lambda finding: (finding.is_risk, -finding.harm, finding.key))
 
 

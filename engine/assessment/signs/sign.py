@@ -20,17 +20,17 @@ class Sign(NamedTuple):
     directness: int = 0  # of several signs of one weakness, the most direct one is shown
 
 
-def key(kind: str, service: str, dependency: str, *, is_in_doubt: bool = False) -> str:
-    """Names only what stays the same whichever fault shows the weakness.
+def finding_key(kind: str, service: str, dependency: str, *, is_in_doubt: bool = False) -> str:
+    """Returns a finding's key, which names only what stays the same whichever fault shows the weakness.
 
     The risk of a call in doubt has a key of its own, so that it neither hides a defect nor keeps one open.
     """
     parts = {"service": service, "dependency": dependency}
-    identity = ":".join(parts[name] for name in rules.named(kind).identity)
+    identity = ":".join(parts[name] for name in rules.get_rule(kind).identity)
     return f"{kind}:{identity or service}{':risk' if is_in_doubt else ''}"
 
 
-def finding(
+def build_finding(
     kind: str,
     seen: Observation,
     service: str,
@@ -40,12 +40,14 @@ def finding(
     dependency: str = "",
     share: float | None = None,
 ) -> Finding:
-    """`journeys` begin with the one that suffered most. `share` of all passes were hit: by default the failed ones."""
+    """Builds the finding of a rule under one fault. `journeys` begin with the one that suffered most. `share` is the part
+    of all passes that were hit, by default the failed ones.
+    """
     dependency, known = dependency or seen.dependency, rules.REGISTRY.get(kind)
     if share is None:
         share = sum(j.failed for j in journeys) / max(1, sum(j.under.passes for j in seen.journeys))
     harm = known.harm + round(MAX_EXTRA_HARM * min(share, 1.0))
-    role = roles.needed(seen.roles, seen.fault, paths.service(seen.plan, seen.dependency).nodes)
+    role = roles.role_to_repeat(seen.roles, seen.fault, paths.service(seen.plan, seen.dependency).nodes)
     return Finding(
         kind=kind,
         service=service,
@@ -53,7 +55,7 @@ def finding(
         journey=journeys[0].name if journeys else "",
         text=f"{sentence}.",
         run=seen.run,
-        key=key(kind, service, dependency),
+        key=finding_key(kind, service, dependency),
         step=seen.again,
         fault=seen.fault.id,
         question=seen.question,
@@ -75,8 +77,8 @@ def worst_first(journeys: Sequence[Seen]) -> list[Seen]:
     return sorted(journeys, key=lambda journey: -round(journey.failed_share, 1))
 
 
-def named(journeys: Sequence[Seen]) -> str:
-    """`journey order`, `journeys browse and order`, `7 journeys`."""
+def name_journeys(journeys: Sequence[Seen]) -> str:
+    """Returns words such as `journey order`, `journeys browse and order` or `7 journeys`."""
     if journeys[0].name == CHECKS and not journeys[0].whole.passes:
         return f"the {CHECKS} of {journeys[0].service}"
     if len(journeys) > MAX_NAMED:
@@ -84,7 +86,7 @@ def named(journeys: Sequence[Seen]) -> str:
     return f"journey{'s' if len(journeys) > 1 else ''} {text.join([journey.name for journey in journeys])}"
 
 
-def failures(journeys: Sequence[Seen]) -> str:
-    """`24 of 25 requests of journey order`."""
+def describe_failures(journeys: Sequence[Seen]) -> str:
+    """Returns words such as `24 of 25 requests of journey order`."""
     failed, passes = sum(j.failed for j in journeys), sum(j.under.passes for j in journeys)
-    return f"{failed:,} of {text.count(passes, 'request')} of {named(journeys)}"
+    return f"{failed:,} of {text.count(passes, 'request')} of {name_journeys(journeys)}"

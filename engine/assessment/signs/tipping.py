@@ -10,7 +10,7 @@ from itertools import groupby
 
 from engine.assessment.plan_parts import HANGING, TIPPING_POINT, Journey, NotTested, Plan, Step, Try
 from engine.assessment.rules import Found
-from engine.assessment.signs.observations import Observation, Seen, latest_of, observations
+from engine.assessment.signs.observations import Observation, Seen, latest_of, list_observations
 from engine.assessment.signs.sign import worst_first
 from engine.formats import text, units
 from engine.judge.result_parts.journey_result import UNAFFECTED
@@ -25,8 +25,8 @@ MAX_RATE = 500.0  # passes per second, of all journeys
 RECOVERY = 5.0  # seconds that a run usually needs after its fault
 
 
-def steps(planned: Sequence[Step], journeys: Sequence[Journey]) -> tuple[Step, ...]:
-    """For each step that makes a dependency hang, one at each load. The half steps count for no duration."""
+def plan_load_steps(planned: Sequence[Step], journeys: Sequence[Journey]) -> tuple[Step, ...]:
+    """Returns a step at each load for each step that makes a dependency hang. Half steps count no duration."""
     rate = sum(journey.rate for journey in journeys)
     factors = [
         f
@@ -35,15 +35,15 @@ def steps(planned: Sequence[Step], journeys: Sequence[Journey]) -> tuple[Step, .
         for f in (doubling * HALF_STEP, doubling)
     ]
     hanging = [step.only([HANGING]) for step in planned if HANGING in step.questions.values()]
-    return tuple(_step(step, factor, rate) for step in hanging for factor in factors)
+    return tuple(_step_at_load(step, factor, rate) for step in hanging for factor in factors)
 
 
-def _step(hanging: Step, factor: float, rate: float) -> Step:
+def _step_at_load(hanging: Step, factor: float, rate: float) -> Step:
     (fault,) = hanging.document["faults"]
     recovery = hanging.document.get("recovery", {})
     patience = units.parse(recovery.get("timeout", "60s"), "duration")
     stall = min(STALL, units.parse(fault["for"], "duration"))  # guard rails may allow less
-    title = f"{hanging.dependency} stalls at {_rate(factor * rate)}"
+    title = f"{hanging.dependency} stalls at {_format_rate(factor * rate)}"
     document = {
         **hanging.document,
         "name": text.shorten(f"Tipping point: {title}", 100),
@@ -66,48 +66,50 @@ def _step(hanging: Step, factor: float, rate: float) -> Step:
     )
 
 
-def _rate(rate: float) -> str:
+def _format_rate(rate: float) -> str:
     return f"{round(rate, 1):,g} passes/s"
 
 
-def _factor(step: Step) -> float:
+def _load_factor(step: Step) -> float:
     return float(step.document["surge"]["factor"])
 
 
 def _ladders(plan: Plan) -> Iterator[list[Step]]:
-    """The steps of each dependency, by rising load."""
+    """Yields the search's steps for each dependency, by rising load."""
     own = (step for step in plan.steps if TIPPING_POINT in step.questions.values())
     return (list(ladder) for _, ladder in groupby(own, lambda step: (step.service, step.dependency)))
 
 
 def next_step(plan: Plan, tries: Sequence[Try]) -> Step | None:
-    """None when each ladder has its answer. A service that has tipped over once is spared the other stalls."""
-    every, tried = observations(plan, tries), {each.step for each in tries}
+    """Returns the search's next step, or None. A service that has tipped over is spared its other stalls."""
+    every, tried = list_observations(plan, tries), {each.step for each in tries}
     tipped: set[str] = set()
     for ladder in _ladders(plan):
         if ladder[0].service in tipped or _why_skipped(ladder[0], every):
             continue
-        if step := _next_of(ladder, every, tried):
+        if step := _next_in_ladder(ladder, every, tried):
             return step
-        tipped |= {step.service for step in ladder if _outcome(step, every) is False}
+        tipped |= {step.service for step in ladder if _has_recovered_at_load(step, every) is False}
     return None
 
 
-def _next_of(ladder: list[Step], every: Sequence[Observation], tried: set[str]) -> Step | None:
-    doublings = [step for step in ladder if _factor(step) in DOUBLINGS] or ladder
+def _next_in_ladder(ladder: list[Step], every: Sequence[Observation], tried: set[str]) -> Step | None:
+    doublings = [step for step in ladder if _load_factor(step) in DOUBLINGS] or ladder
     for step in doublings:
         if step.key not in tried:
             return step
-        if not _outcome(step, every):
-            halves = (s for s in ladder if _factor(s) == _factor(step) * HALF_STEP and s.key not in tried)
+        if not _has_recovered_at_load(step, every):
+            halves = (
+                s for s in ladder if _load_factor(s) == _load_factor(step) * HALF_STEP and s.key not in tried
+            )
             return next(halves, None)
     return None
 
 
-def _outcome(step: Step, every: Sequence[Observation]) -> bool | None:
-    """Whether the latest run of the step recovered under its load; None without a run that can tell."""
+def _has_recovered_at_load(step: Step, every: Sequence[Observation]) -> bool | None:
+    """Returns whether the step's latest run recovered under its load, or None if no run can tell."""
     own = [seen for seen in every if seen.step.key == step.key and carries_load(seen, every)]
-    return not _stuck(own[-1]) if own else None
+    return not _stuck_journeys(own[-1]) if own else None
 
 
 def _at_usual_load(step: Step, every: Sequence[Observation]) -> list[Observation]:
@@ -116,7 +118,7 @@ def _at_usual_load(step: Step, every: Sequence[Observation]) -> list[Observation
 
 
 def _why_skipped(step: Step, every: Sequence[Observation]) -> str:
-    """What the hang at the usual load has shown that makes more load pointless."""
+    """Returns why the hang at the usual load makes more load pointless, or ""."""
     for seen in _at_usual_load(step, every):
         times = [journey.under.time_to_recover_from_healed for journey in seen.journeys]
         if any(time is None or time > HOLD / 2 for time in times):
@@ -127,7 +129,7 @@ def _why_skipped(step: Step, every: Sequence[Observation]) -> str:
 
 
 def carries_load(seen: Observation, every: Sequence[Observation]) -> bool:
-    """Whether no queue grew before the stall. Otherwise the load alone would make the journeys fail."""
+    """Returns whether no queue grew before the stall. Otherwise the load alone would fail the journeys."""
     usual = {j.name: j.whole.usual_p50 for low in latest_of(every) for j in low.journeys}
     for journey in seen.journeys:
         before, now = usual.get(journey.name), journey.whole.usual_p50 or 0.0
@@ -136,55 +138,61 @@ def carries_load(seen: Observation, every: Sequence[Observation]) -> bool:
     return True
 
 
-def _stuck(seen: Observation) -> list[Seen]:
-    """The journeys that still failed just before the load dropped."""
+def _stuck_journeys(seen: Observation) -> list[Seen]:
+    """Returns the journeys that still failed just before the load dropped."""
     drop = (seen.fault.healed_at or seen.end) + units.parse(seen.step.document["surge"]["hold"], "duration")
     since = drop - LAST_PART * (drop - seen.end)
 
-    def failing(journey: Seen) -> float:
+    def seconds_failing(journey: Seen) -> float:
         return sum(max(0.0, min(o.end or drop, drop) - max(o.start, since)) for o in journey.outages)
 
-    return worst_first([j for j in seen.journeys if failing(j) >= MIN_FAILING * (drop - since)])
+    return worst_first([j for j in seen.journeys if seconds_failing(j) >= MIN_FAILING * (drop - since)])
 
 
-def tipped_over(seen: Observation, every: Sequence[Observation]) -> Found | None:
-    """The sign at the lowest load is the most direct one."""
-    if not (journeys := _stuck(seen)):
+def find_tipping_point(seen: Observation, every: Sequence[Observation]) -> Found | None:
+    """Returns a finding if journeys did not recover at this load. The lowest such load is the one quoted."""
+    if not (journeys := _stuck_journeys(seen)):
         return None
-    rate, factor = sum(journey.rate for journey in seen.plan.journeys), _factor(seen.step)
+    rate, factor = sum(journey.rate for journey in seen.plan.journeys), _load_factor(seen.step)
     (ladder,) = (ladder for ladder in _ladders(seen.plan) if seen.step in ladder)
-    recovered = [_factor(step) for step in ladder if _factor(step) < factor and _outcome(step, every)]
+    recovered = [
+        _load_factor(step)
+        for step in ladder
+        if _load_factor(step) < factor and _has_recovered_at_load(step, every)
+    ]
     recovered += [1.0 for _ in _at_usual_load(seen.step, every)]
     dropped = (
         "until the load dropped" if all(j.under.recovered for j in journeys) else "even at the usual load"
     )
     stall = f"a stall of {seen.dependency} for {text.seconds(seen.duration)}"
-    sentence = f"At {_rate(factor * rate)}, journeys did not recover from {stall} {dropped}"
-    sentence += f" (they did at {_rate(max(recovered) * rate)})" if recovered else ""
+    sentence = f"At {_format_rate(factor * rate)}, journeys did not recover from {stall} {dropped}"
+    sentence += f" (they did at {_format_rate(max(recovered) * rate)})" if recovered else ""
     return Found(
         seen.caller(journeys[0]), sentence, journeys, share=1 / factor, directness=-round(100 * factor)
     )
 
 
-def not_tested(plan: Plan, tries: Sequence[Try]) -> Iterator[NotTested]:
-    """For each dependency whose stall did not tip the application over: the loads of which nothing is known."""
-    every, tried = observations(plan, tries), {each.step for each in tries}
+def untested_loads(plan: Plan, tries: Sequence[Try]) -> Iterator[NotTested]:
+    """Yields a gap with the untested loads for each dependency whose stall did not tip the application over."""
+    every, tried = list_observations(plan, tries), {each.step for each in tries}
     rate = sum(journey.rate for journey in plan.journeys)
-    ladders = [(ladder, [_outcome(step, every) for step in ladder]) for ladder in _ladders(plan)]
+    ladders = [
+        (ladder, [_has_recovered_at_load(step, every) for step in ladder]) for ladder in _ladders(plan)
+    ]
     tipped = {ladder[0].service for ladder, outcomes in ladders if False in outcomes}
     for ladder, outcomes in ladders:
         first = ladder[0]
-        recovered = [_factor(step) for step, outcome in zip(ladder, outcomes, strict=True) if outcome]
+        recovered = [_load_factor(step) for step, outcome in zip(ladder, outcomes, strict=True) if outcome]
         if first.service in tipped:
             continue
         if why := _why_skipped(first, every):
             reason, remedy = why, ""
-        elif _next_of(ladder, every, tried):
+        elif _next_in_ladder(ladder, every, tried):
             reason, remedy = "Not run yet", ""
         elif outcomes[-1]:
-            reason = f"Loads above {_rate(max(recovered) * rate)}, at which journeys still recovered"
+            reason = f"Loads above {_format_rate(max(recovered) * rate)}, at which journeys still recovered"
             remedy = "Raise the rates of the journeys to test higher loads."
         else:
-            reason = f"Loads above {_rate(max(recovered, default=1.0) * rate)}, which were not steady before the stall"
+            reason = f"Loads above {_format_rate(max(recovered, default=1.0) * rate)}, which were not steady before the stall"
             remedy = "Add capacity to test higher loads."
         yield NotTested(first.service, first.dependency, TIPPING_POINT, reason, remedy)

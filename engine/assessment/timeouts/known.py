@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from engine.assessment import kinds, paths
 from engine.assessment.diagnosis import rule_checks
 from engine.assessment.plan_parts import HANGING, Plan, Step, Try
-from engine.assessment.questions import Trait, named
-from engine.assessment.signs.observations import observations
+from engine.assessment.questions import Trait, get_question
+from engine.assessment.signs.observations import list_observations
 from engine.assessment.timeouts import observed, steps
 from engine.judge.result_parts.call_result import CallsUnderFault
 from engine.records.causes import Cause, Reason
@@ -23,13 +23,13 @@ class Timeouts:
     """`runs` are the tries, each with its step."""
 
     def __init__(self, plan: Plan, runs: Sequence[tuple[Step, Try]]) -> None:
-        self.missing = _missing(
-            plan, [one for step, one in runs if steps.is_step(step) or HANGING in step.asked]
+        self.missing = _arrows_without_timeout(
+            plan, [one for step, one in runs if steps.is_timeouts_step(step) or HANGING in step.asked]
         )
         held = [
             call
             for step, one in runs
-            if steps.is_step(step) and one.result.ending == "finished"
+            if steps.is_timeouts_step(step) and one.result.ending == "finished"
             for call in observed.held_calls(step, one.result)
         ]
         self.given_up = {call.arrow for call in held if call.calls.gave_up}
@@ -50,17 +50,17 @@ class Timeouts:
         ]
 
     def waits(self, step: Step, question: str) -> bool:
-        """Whether each caller lacks a timeout, so that the question could show nothing else."""
-        is_silent = named(question).traits & (Trait.SILENT | Trait.SILENCES_OPEN)
-        if not is_silent or steps.is_step(step) or not step.callers:
+        """Returns whether a silent fault must wait, since each caller lacks a timeout and it could show only that."""
+        is_silent = get_question(question).traits & (Trait.SILENT | Trait.SILENCES_OPEN)
+        if not is_silent or steps.is_timeouts_step(step) or not step.callers:
             return False
         if question == HANGING and self._may_cascade.get(step.service) == step.dependency:
             return False
         return all((caller, step.dependency) in self.missing for caller in step.callers)
 
 
-def _missing(plan: Plan, hangs: Sequence[Try]) -> set[paths.Call]:
-    history = [each for each in observations(plan, hangs) if not each.has(Trait.BLOCKS_CONNECTS)]
+def _arrows_without_timeout(plan: Plan, hangs: Sequence[Try]) -> set[paths.Call]:
+    history = [each for each in list_observations(plan, hangs) if not each.has(Trait.BLOCKS_CONNECTS)]
     shown: Counter[paths.Call] = Counter()
     for observation in history:
         for sign in rule_checks.check(observation, history, kinds.NO_TIMEOUT).signs:
@@ -69,7 +69,7 @@ def _missing(plan: Plan, hangs: Sequence[Try]) -> set[paths.Call]:
 
 
 def _has_bystander(plan: Plan, caller: str, calls: CallsUnderFault) -> bool:
-    """Whether some journey may never make these calls. Only such a one can show a cascade."""
+    """Returns whether some journey may never make these calls. Only such a journey can show a cascade."""
     if len(plan.journeys) < 2 or paths.in_background(plan, caller):
         return False
     return not (calls.journeys and all(own.usual for own in calls.journeys))

@@ -34,7 +34,7 @@ class HeldCall(NamedTuple):
 
     @property
     def wait(self) -> float:
-        """Seconds for which the caller did not give up."""
+        """Returns the seconds for which the caller did not give up."""
         calls = self.calls
         return max(calls.waiting_for or 0.0, calls.longest_shared_wait or 0.0, calls.died_after or 0.0)
 
@@ -60,31 +60,32 @@ def held_calls(step: Step, result: Result) -> list[HeldCall]:
     ]
 
 
-def parts(plan: Plan, step: Step, result: Result) -> Iterator[Part]:
+def split_by_held_call(plan: Plan, step: Step, result: Result) -> Iterator[Part]:
+    """Yields a part of the result for each held call that waited without end or made its caller crash."""
     held = held_calls(step, result)
     for call in held:
         of_caller = [other for other in held if other.caller == call.caller]
         waiting = [other for other in of_caller if other.wait > (other.calls.gave_up_after or 0.0)]
         if call.is_endless and (call.calls.waiting_journey or _blocks_worker(plan, call, waiting)):
-            yield Part(call, _as_waiting(call, result, is_alone=len(waiting) == 1))
+            yield Part(call, _narrow_to_waiting_pass(call, result, is_alone=len(waiting) == 1))
         elif _has_caused_exit(call, of_caller, result):
-            yield Part(call, _as_crashed(call, result))
+            yield Part(call, _narrow_to_crash(call, result))
 
 
 def _blocks_worker(plan: Plan, call: HeldCall, waiting: list[HeldCall]) -> bool:
-    """No pass waits for a worker. Its latest call may have blocked the timers of the earlier ones."""
+    """Returns whether this is a worker's latest waiting call, which may have blocked the earlier ones' timers."""
     return paths.in_background(plan, call.caller) and call.wait == min(other.wait for other in waiting)
 
 
 def _has_caused_exit(call: HeldCall, of_caller: list[HeldCall], result: Result) -> bool:
-    """Whether it is the only call that can have made its caller crash. Of several, `hanging` will tell."""
+    """Returns whether only this call can have made its caller crash. Of several, `hanging` will tell."""
     exits = (row for row in result.measurements.get("exits", ()) if row["service"] == call.caller)
     died = [each for each in of_caller if each.calls.died]
     return any(map(rows.is_crash, exits)) and [call] == (died or [e for e in of_caller if e.calls.gave_up])
 
 
-def _as_waiting(call: HeldCall, result: Result, *, is_alone: bool) -> Result:
-    """Keeps the one pass that waited. The logs are left out, since they tell of other calls."""
+def _narrow_to_waiting_pass(call: HeldCall, result: Result, *, is_alone: bool) -> Result:
+    """Narrows the result to the one pass that waited. The logs are left out, since they tell of other calls."""
     waited = JourneyUnderFault(
         call.fault.id,
         FAILED,
@@ -105,7 +106,7 @@ def _as_waiting(call: HeldCall, result: Result, *, is_alone: bool) -> Result:
     for name, kept in (
         ("logs", [row | {"new": False} for row in measured.get("logs", ())]),
         ("exits", measured.get("exits", []) if call.calls.died else []),
-        ("stacks", _stacks(call, measured.get("stacks", []), is_alone=is_alone)),
+        ("stacks", _stacks_of_call(call, measured.get("stacks", []), is_alone=is_alone)),
     ):
         if name in measured:
             measured[name] = kept
@@ -122,7 +123,7 @@ def _as_waiting(call: HeldCall, result: Result, *, is_alone: bool) -> Result:
     )
 
 
-def _stacks(call: HeldCall, stacks: list[Json], *, is_alone: bool) -> list[Json]:
+def _stacks_of_call(call: HeldCall, stacks: list[Json], *, is_alone: bool) -> list[Json]:
     """Keeps the threads that waited on a connection to the dependency."""
     if is_alone:
         return stacks
@@ -135,8 +136,8 @@ def _stacks(call: HeldCall, stacks: list[Json], *, is_alone: bool) -> list[Json]
     return [*kept, {"service": call.caller, "missing": SEVERAL.format(call.caller)}]
 
 
-def _as_crashed(call: HeldCall, result: Result) -> Result:
-    """The run has counted the logs for the fault that began last."""
+def _narrow_to_crash(call: HeldCall, result: Result) -> Result:
+    """Narrows the result to this call, and gives it the logs that the run counted for the last fault."""
     began = call.fault.injected_at
     logs = [
         row | {"fault": call.fault.id} if row.get("at", -1) >= began else row

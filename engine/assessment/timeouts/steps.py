@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from engine.assessment.plan_parts import HELD_CALLS, Step, active_limit
-from engine.experiment.reader import shown
+from engine.experiment.reader import format_duration
 from engine.formats.json_object import Json
 
 MIN_ARROWS = 2  # for a single one, `hanging` takes as long and shows more
@@ -11,7 +11,7 @@ PASSES_APART = 2  # between two faults, so that each meets another pass
 MIN_APART = 0.3  # seconds
 
 
-def is_step(step: Step) -> bool:
+def is_timeouts_step(step: Step) -> bool:
     return step.key == HELD_CALLS
 
 
@@ -19,11 +19,14 @@ def arrow_of(step: Step, fault: Json) -> tuple[str, str]:
     return fault.get("service", step.service), fault["hang"]["to"]
 
 
-def staggered(step: Step, rate: float, without_faults: float) -> Step:
-    """Its faults overlap. `rate` is that of the slowest journey, and a run takes `without_faults` seconds by itself."""
+def stagger_faults(step: Step, rate: float, without_faults: float) -> Step:
+    """Starts the step's faults shortly after one another, so that they overlap. `rate` is that of the slowest journey,
+    and a run takes `without_faults` seconds by itself.
+    """
     apart = max(MIN_APART, PASSES_APART / rate)
     faults = [
-        {**fault, "at": shown(round(i * apart, 2))} for i, fault in enumerate(step.document["faults"], 1)
+        {**fault, "at": format_duration(round(i * apart, 2))}
+        for i, fault in enumerate(step.document["faults"], 1)
     ]
     recovery = {**step.document["recovery"], "after_each": False}
     each = (step.duration - without_faults) / len(faults)

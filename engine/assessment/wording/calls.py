@@ -12,20 +12,20 @@ SIGNS = {traced_calls.DEFECT: "! ", traced_calls.RISK: "~ ", traced_calls.DOUBT:
 
 
 def columns_of(rows: Sequence[traced_calls.TracedCall]) -> dict[str, str]:
-    """The titles of the faults that apply to any of the calls."""
+    """Returns the titles of the faults that apply to any of the calls."""
     used = {each.fault for row in rows for each in row.results}
     return {fault: title for fault, title in COLUMNS.items() if fault in used}
 
 
 def call_title(row: traced_calls.TracedCall) -> str:
-    """`SELECT … FROM carts (no. 2)`, `GET item:? (loop of 40)`."""
+    """Returns a title such as `SELECT … FROM carts (no. 2)` or `GET item:? (loop of 40)`."""
     if row.repeats > 2:
         return f"{row.call} (loop of {row.repeats:,})"
     return f"{row.call} (no. {row.number})" if row.number > 1 else row.call
 
 
 def call_lines(calls: Sequence[traced_calls.TracedCall]) -> Iterator[str]:
-    """For a terminal."""
+    """Yields each journey's table of calls by faults, as lines for a terminal."""
     for journey, own in groupby((row for row in calls if row.results), lambda row: row.journey):
         rows = list(own)
         size = (

@@ -15,27 +15,27 @@ class Label(NamedTuple):
     tone: Literal["bad", "warn", "neutral", "ok", "unknown"]
 
 
-def label(cell: Cell, report: Report, fixed: Collection[str] = ()) -> Label:
-    """`fixed` are the keys of the findings that a later run has closed."""
+def cell_label(cell: Cell, report: Report, fixed: Collection[str] = ()) -> Label:
+    """Returns the text and tone of a matrix cell. `fixed` are the keys of findings that a later run closed."""
     defects = defects_of(cell, report)
     if unfixed := [finding for finding in defects if finding.key not in fixed]:
         return Label(_titles(unfixed), "bad")
     if defects:
         return Label("Fixed", "ok")
-    if doubts := [finding for finding in report.unconfirmed if _shows(cell, finding, report)]:
+    if doubts := [finding for finding in report.unconfirmed if _belongs_in_cell(cell, finding, report)]:
         return Label(f"{_titles(doubts)} (seen once)", "warn")
     if cell.impact == FAILED:
-        return _failure(cell)
+        return _failure_label(cell)
     others = {UNAFFECTED: Label("Unaffected", "ok"), SLOWER: Label("Slower", "neutral")}
     return others.get(cell.impact, Label("Not tested", "unknown"))
 
 
 def defects_of(cell: Cell, report: Report) -> list[Finding]:
-    return [finding for finding in report.defects if _shows(cell, finding, report)]
+    return [finding for finding in report.defects if _belongs_in_cell(cell, finding, report)]
 
 
-def _shows(cell: Cell, finding: Finding, report: Report) -> bool:
-    """A finding names one call. It also belongs where its runs failed, unless that is another caller's cell."""
+def _belongs_in_cell(cell: Cell, finding: Finding, report: Report) -> bool:
+    """Returns whether the finding names the cell's call, or its runs failed there and no other caller's cell fits."""
     if not finding.dependency or (finding.journeys and cell.journey not in finding.journeys):
         return False
     if (finding.service, finding.dependency) == (cell.service, cell.dependency):
@@ -51,7 +51,7 @@ def _titles(findings: Sequence[Finding]) -> str:
     return ", ".join([first, *map(text.uncapitalize, others)])
 
 
-def _failure(cell: Cell) -> Label:
+def _failure_label(cell: Cell) -> Label:
     if not cell.recovered or cell.lost or cell.duplicated or cell.partial or cell.wrong:
         return Label("Fails", "warn")
     if cell.answers and not any(answer.lasting for answer in cell.answers):

@@ -10,8 +10,8 @@ from engine.formats import stack_traces
 MIN_ALIKE = 0.8  # share of their words
 
 
-def distinct(evidence: Iterable[Excerpt]) -> list[Excerpt]:
-    """Keeps the first of those that are nearly equal, which is the most telling."""
+def distinct_excerpts(evidence: Iterable[Excerpt]) -> list[Excerpt]:
+    """Keeps only the first of nearly equal excerpts, which is the most telling."""
     kept: list[Excerpt] = []
     for excerpt in evidence:
         if not any(_is_alike(excerpt, other) for other in kept):
@@ -20,7 +20,7 @@ def distinct(evidence: Iterable[Excerpt]) -> list[Excerpt]:
 
 
 def _is_alike(one: Excerpt, other: Excerpt) -> bool:
-    """Tracebacks of different errors share most of their frames, so their types must agree too."""
+    """Returns whether two excerpts share most words and their error type, since frames alone often agree."""
     if (one.type, one.service, _error_type(one)) != (other.type, other.service, _error_type(other)):
         return False
     first, second = (re.findall(r"[^\W\d]+", each.text) for each in (one, other))

@@ -8,7 +8,7 @@ from engine.formats import text
 
 
 class Gaps(NamedTuple):
-    """Those with one remedy."""
+    """The untested questions that share one remedy."""
 
     rows: list[NotTested]
 
@@ -22,20 +22,22 @@ class Gaps(NamedTuple):
 
     @property
     def reasons(self) -> dict[str, dict[str, list[str]]]:
-        """The faults by reason and place. A place has none where the reason is about all of them."""
+        """Returns the questions by reason and place. A place has none if the reason is about all of them."""
         reasons: dict[str, dict[str, list[str]]] = {}
         for gap in self.rows:
             places = reasons.setdefault(f"{gap.reason.rstrip('.')}.", {})
-            places.setdefault(place(gap.service, gap.dependency), []).extend(filter(None, [gap.question]))
+            places.setdefault(format_place(gap.service, gap.dependency), []).extend(
+                filter(None, [gap.question])
+            )
         return reasons
 
 
-def place(service: str, dependency: str) -> str:
+def format_place(service: str, dependency: str) -> str:
     return service if dependency in ("", service) else f"{service} → {dependency}"
 
 
-def by_remedy(rows: Iterable[NotTested]) -> list[Gaps]:
-    """Those that are easiest to resolve come first."""
+def group_by_remedy(rows: Iterable[NotTested]) -> list[Gaps]:
+    """Groups the gaps by their remedy, the easiest to resolve first."""
     groups: dict[tuple[str, bool], Gaps] = {}
     for gap in sorted(rows, key=lambda gap: (gap.action != CONTINUE, not gap.action, not gap.remedy)):
         groups.setdefault((gap.action or gap.remedy, bool(gap.unmarked)), Gaps([])).rows.append(gap)
@@ -54,8 +56,8 @@ def budget_lines(budget: float | None) -> list[str]:
 
 
 def gap_lines(rows: Iterable[NotTested]) -> Iterator[str]:
-    """For a terminal."""
-    for group in by_remedy(rows):
+    """Yields the gaps with their reasons and remedies, as lines for a terminal."""
+    for group in group_by_remedy(rows):
         for reason, places in group.reasons.items():
             yield f"  {reason}"
             yield from (f"    {name}: {', '.join(own)}".removesuffix(": ") for name, own in places.items())

@@ -14,19 +14,20 @@ def habit_kinds() -> list[str]:
 
 
 def habit_of(finding: Finding) -> tuple[object, ...]:
-    """Findings with the same value are shown as one. A new call stays apart from those of the baseline."""
-    if rules.named(finding.kind).is_habit and not finding.is_risk:
+    """Returns a value that is equal for findings shown as one. A new call stays apart from the baseline's."""
+    if rules.get_rule(finding.kind).is_habit and not finding.is_risk:
         return finding.kind, finding.service, finding.new
     return (finding.key, finding.kind, finding.service, finding.dependency)
 
 
 def by_habit(items: Iterable[T], habit: Callable[[T], object]) -> list[list[T]]:
-    """Each group has the place of its first item."""
+    """Groups the items by their `habit`. Each group stands where its first item stood."""
     groups: dict[object, list[T]] = {}
     for item in items:
         groups.setdefault(habit(item), []).append(item)
     return list(groups.values())
 
 
-def habits(findings: Iterable[Finding]) -> Sequence[Sequence[Finding]]:
+def group_findings(findings: Iterable[Finding]) -> Sequence[Sequence[Finding]]:
+    """Groups the findings in which one service makes the same mistake on several calls."""
     return by_habit(findings, habit_of)

@@ -7,14 +7,14 @@ from engine.formats import text
 from engine.judge.result_parts.journey_result import FAILED
 
 
-def ranged(cell: Cell, name: str, shown: Callable[[float], str] = text.seconds) -> str:
-    """`2.01 s`, or `1.00 s to 2.01 s` where runs disagree. Empty if it was not measured."""
+def format_figure(cell: Cell, name: str, shown: Callable[[float], str] = text.seconds) -> str:
+    """Returns `2.01 s`, or `1.00 s to 2.01 s` where runs disagree, or "" if the figure was not measured."""
     value = getattr(cell, name)
     return "" if value is None else " to ".join(map(shown, cell.ranges.get(name, [value])))
 
 
-def of_data(cell: Cell) -> Iterator[str]:
-    """A finding quotes one fault, so each fault has its own figure."""
+def data_figures(cell: Cell) -> Iterator[str]:
+    """Yields the counts of wrong data, for each fault apart, since a finding quotes only one fault."""
     for name in ("lost", "duplicated", "partial", "wrong"):
         counts = [(n, f" ({a.question.replace('-', ' ')})") for a in cell.answers if (n := getattr(a, name))]
         for number, fault in counts if len(counts) > 1 else [(getattr(cell, name), "")]:
@@ -24,22 +24,22 @@ def of_data(cell: Cell) -> Iterator[str]:
                 ) + fault
 
 
-def of_calls(cell: Cell) -> Iterator[str]:
+def call_figures(cell: Cell) -> Iterator[str]:
     if cell.timeout is not None:
-        yield f"{'read ' if cell.is_read_timeout else ''}timeout {ranged(cell, 'timeout')}"
+        yield f"{'read ' if cell.is_read_timeout else ''}timeout {format_figure(cell, 'timeout')}"
     elif cell.waited is not None and cell.restarted:
         yield f"waited {text.seconds(cell.waited)}, until {cell.service} was restarted"
     elif cell.waited is not None:
         yield f"waited > {text.seconds(cell.waited)}"
     if cell.connect_timeout is not None:
-        yield f"connect timeout {ranged(cell, 'connect_timeout')}"
+        yield f"connect timeout {format_figure(cell, 'connect_timeout')}"
     if cell.calls:
-        count = ranged(cell, "calls", "{:,g}".format)
+        count = format_figure(cell, "calls", "{:,g}".format)
         yield f"{count} {'call' if count == '1' else 'calls'}"
 
 
-def of_recovery(cell: Cell) -> Iterator[str]:
-    """The recovery time counts from the injection, as in a run's report. Reports of 0.2.0 and earlier lack it."""
+def recovery_figures(cell: Cell) -> Iterator[str]:
+    """Yields the failover time, and the recovery time from the injection, which reports up to 0.2.0 lack."""
     if cell.failover:
         yield f"failover in {text.seconds(cell.failover)}"
     if not cell.recovered:

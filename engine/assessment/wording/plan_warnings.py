@@ -30,13 +30,13 @@ def warnings_of(steps: Sequence[Step]) -> list[PlanWarning]:
     reaching = [_Action("pauses or stops", step.dependency) for step in steps if step.reach]
     at_risk = [name for s in steps if s.may_lose_data for name in s.risks_data_of or [s.service]]
     found = [
-        _warning(_on_nodes(steps), MEMORY_LOST),
-        *(_warning(actions, consequence) for consequence, actions in _on_data(steps).items()),
-        _warning(
+        _build_warning(_actions_on_nodes(steps), MEMORY_LOST),
+        *(_build_warning(actions, consequence) for consequence, actions in _actions_on_data(steps).items()),
+        _build_warning(
             (_Action("writes test data to", s.service, NO_LABEL) for s in steps if s.writes_data), TEST_DATA
         ),
-        _warning((_Action(DESTROYS, name, "may destroy data") for name in at_risk), DATA_LOSS),
-        _warning(reaching, "This affects every caller."),
+        _build_warning((_Action(DESTROYS, name, "may destroy data") for name in at_risk), DATA_LOSS),
+        _build_warning(reaching, "This affects every caller."),
     ]
     # The last step of a dependency has its highest load.
     loads = {(step.service, step.dependency): step.warning for step in steps if TIPPING_POINT in step.asked}
@@ -46,7 +46,7 @@ def warnings_of(steps: Sequence[Step]) -> list[PlanWarning]:
     return [each for each in found if each.actions] + [PlanWarning({}, sentence) for sentence in plain]
 
 
-def _on_nodes(steps: Sequence[Step]) -> list[_Action]:
+def _actions_on_nodes(steps: Sequence[Step]) -> list[_Action]:
     verbs: dict[str, set[str]] = {}  # by service
     for verb, service in (each for step in steps for each in step.node_actions):
         verbs.setdefault(service, set()).add(verb)
@@ -54,7 +54,7 @@ def _on_nodes(steps: Sequence[Step]) -> list[_Action]:
     return [_Action(f"{label} of", service, label) for service, label in labels.items()]
 
 
-def _on_data(steps: Sequence[Step]) -> dict[str, list[_Action]]:
+def _actions_on_data(steps: Sequence[Step]) -> dict[str, list[_Action]]:
     """Returns the actions by their consequence, in the order of the faults' names."""
     actions: dict[str, list[_Action]] = {}
     changes = (each for step in steps for each in step.data_warnings)
@@ -63,7 +63,7 @@ def _on_data(steps: Sequence[Step]) -> dict[str, list[_Action]]:
     return actions
 
 
-def _warning(actions: Iterable[_Action], consequence: str) -> PlanWarning:
+def _build_warning(actions: Iterable[_Action], consequence: str) -> PlanWarning:
     services: dict[tuple[str, str], list[str]] = {}
     for words, service, label in dict.fromkeys(actions):
         services.setdefault((capitalize(words), capitalize(label)), []).append(service)

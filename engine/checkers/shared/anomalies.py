@@ -91,7 +91,7 @@ NAMES = {
 
 
 def anomaly(kind: str) -> Anomaly:
-    """One that is not known by name is called by its kind."""
+    """Returns the title and meaning of a kind of finding. An unknown kind is its own title."""
     if kind in NAMES:
         return NAMES[kind]
     base = NAMES.get(kind.removesuffix(TIMED))
@@ -104,7 +104,7 @@ def anomaly(kind: str) -> Anomaly:
 
 
 def summary(kinds: Iterable[str], level: str = "") -> str:
-    """A checker's headline: its first anomaly in plain words, then the technical names of all."""
+    """Returns a checker's headline: its first anomaly in plain words, then the technical names of all."""
     names = list(dict.fromkeys(kinds))
     plain = anomaly(names[0].removesuffix(TIMED)).means.removesuffix(".")
     violated = f"not {level}: " if level else ""

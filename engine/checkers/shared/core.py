@@ -19,8 +19,8 @@ class Core:
     starts: Sequence[State] | None = None
 
 
-def core(spec: Spec, steps: Sequence[Step], failed: int | None, deadline: float) -> Core:
-    """A small core of `steps`, which have no linearization; `failed` is the step at whose end none was left.
+def find_core(spec: Spec, steps: Sequence[Step], failed: int | None, deadline: float) -> Core:
+    """Shrinks `steps`, which have no linearization. `failed` is the step at whose end none was left.
 
     Steps are only removed or made optional in ways that keep every linearization. So if the core has none,
     the whole history has none either.
@@ -28,17 +28,17 @@ def core(spec: Spec, steps: Sequence[Step], failed: int | None, deadline: float)
     smaller = Core(list(steps))
     if failed is not None:
         calls = [step.call for step in steps]
-        smaller = _shortest_window(spec, Core(_until(steps, steps[failed].end)), calls, deadline)
-    return _minimized(spec, smaller, deadline)
+        smaller = _shortest_window(spec, Core(_steps_until(steps, steps[failed].end)), calls, deadline)
+    return _shrink_core(spec, smaller, deadline)
 
 
-def _until(steps: Sequence[Step], end: int) -> list[Step]:
-    """The steps that began by `end`; those that ended later are optional."""
+def _steps_until(steps: Sequence[Step], end: int) -> list[Step]:
+    """Returns the steps that began by `end`. Those that ended later become optional."""
     return [step if step.end <= end else _as_optional(step) for step in steps if step.start <= end]
 
 
 def _shortest_window(spec: Spec, whole: Core, calls: Sequence[Call], deadline: float) -> Core:
-    """The first of the windows with the last 1, 2, 4 … sure steps that has no linearization from any state."""
+    """Returns the first window of the last 1, 2, 4 … sure steps that no start state can linearize."""
     sure = sorted((step for step in whole.steps if not step.optional), key=lambda step: step.end)
     size = 1
     while size < len(sure) and time.monotonic() < deadline:
@@ -59,7 +59,7 @@ def _as_optional(step: Step) -> Step:
     return replace(step, optional=True)
 
 
-def _minimized(spec: Spec, whole: Core, deadline: float) -> Core:
+def _shrink_core(spec: Spec, whole: Core, deadline: float) -> Core:
     """Removes reads and makes changes optional, one by one and the oldest first, while there is no linearization."""
     original = {(step.op.index, step.call): step for step in whole.steps}
     kept = whole.steps
@@ -85,7 +85,7 @@ def _is_impossible(
 
 
 def _is_relevant(spec: Spec, step: Step, steps: Sequence[Step]) -> bool:
-    """Is the step sure, or could it explain an answer of the others?"""
+    """Returns whether the step certainly happened, or could explain an answer of the others."""
     if not step.optional:
         return True
     if spec.only_reads(step.call):

@@ -38,15 +38,15 @@ class NamedCycle(NamedTuple):
     edges: list[Edge]
 
 
-def cycles(graph: Graph) -> Iterator[NamedCycle]:
-    """Up to MAX_CYCLES cycles of each name, each the shortest from its first edge."""
+def find_cycles(graph: Graph) -> Iterator[NamedCycle]:
+    """Yields up to MAX_CYCLES cycles for each anomaly, each the shortest from its first edge."""
     label = components(graph.nodes, *graph.ends())
     if (label >= 0).any():
         yield from _CycleSearch(graph.within(label), graph.count).all()
 
 
 def any_cycle(graph: Graph, moment: Ints) -> list[Edge]:
-    """A short cycle, empty where there is none; `moment` has a time of each transaction.
+    """Returns a short cycle, or an empty list. `moment` has a time for each transaction.
 
     The search begins with the edges that lead furthest back in time: each cycle has an edge that leads back.
     """
@@ -69,6 +69,7 @@ class _CycleSearch:
         self.count = count  # original nodes below it are transactions
 
     def any(self, moment: Ints) -> list[Edge]:
+        """Returns the shortest of the cycles through the few edges that lead furthest back in time."""
         nodes = len(self.original)
         is_transaction = self.original < self.count
         time = np.full(nodes, NEVER, np.int64)  # of a helper: the earliest of the nodes after it
@@ -93,7 +94,7 @@ class _CycleSearch:
         return min(candidates, key=len)
 
     def all(self) -> Iterator[NamedCycle]:
-        """An anomaly is named by its first edge and the kinds of edges that lead back; real time comes last."""
+        """Yields the cycles of each anomaly, known by its first edge and the kinds that lead back."""
         seen: set[frozenset[int]] = set()
         every_edge = np.ones(len(self.kind), bool)
         for suffix, allowed in (("", self.kind != TIME), (" in real time", every_edge)):
@@ -106,17 +107,17 @@ class _CycleSearch:
                 ("G-nonadjacent", RW, self._paths_without_adjacent_rw(allowed)),
                 ("G2-item", RW, self._paths(allowed)),
             ):
-                yield from self._named(name, suffix, first_kind, paths, seen)
+                yield from self._find_named_cycles(name, suffix, first_kind, paths, seen)
 
     def _paths(self, allowed: Bools, with_first: Bools | None = None) -> "_Paths":
-        """Paths of `allowed` edges; `with_first` also allows the first edge of a cycle, if that is another kind."""
+        """Returns the paths of `allowed` edges. `with_first` adds a cycle's first edge of another kind."""
         edges = np.flatnonzero(allowed)
         cycle_edges = np.flatnonzero(allowed if with_first is None else with_first)
         component = components(len(self.original), self.source[cycle_edges], self.target[cycle_edges])
         return _Paths(edges, self.source[edges], self.target[edges], component)
 
     def _paths_without_adjacent_rw(self, allowed: Bools) -> "_Paths":
-        """Paths on which no rw follows another: each node exists twice, the second time as the end of an rw."""
+        """Returns paths on which no rw edge follows another. Each node gets a copy as the end of an rw."""
         nodes = len(self.original)
         rw = allowed & (self.kind == RW)
         via = allowed & (self.kind == VIA)
@@ -129,10 +130,10 @@ class _CycleSearch:
         component = components(2 * nodes, source, target)
         return _Paths(np.concatenate(edges), source, target, component, entry=nodes)
 
-    def _named(
+    def _find_named_cycles(
         self, name: str, suffix: str, first_kind: int, paths: "_Paths", seen: set[frozenset[int]]
     ) -> Iterator[NamedCycle]:
-        """Cycles of an edge of `first_kind` and a path that leads back; with a suffix they must use real time."""
+        """Yields cycles that start with an edge of `first_kind`. With a suffix, they must use real time."""
         number = 0
         tried = 0
         for first in np.flatnonzero(self.kind == first_kind).tolist():
@@ -162,7 +163,7 @@ class _CycleSearch:
             yield NamedCycle(("G-nonadjacent" if is_nonadjacent else name) + suffix, edges)
 
     def _transaction_edges(self, cycle: list[int]) -> list[Edge]:
-        """A cycle as edges between transactions, without the helpers between them."""
+        """Returns a cycle as edges between transactions, without the helper nodes between them."""
         edges: list[Edge] = []
         for i in cycle:
             source, target = int(self.original[self.source[i]]), int(self.original[self.target[i]])
@@ -190,7 +191,7 @@ class _Paths:
         return bool(self._component[start] == self._component[goal] >= 0)
 
     def shortest(self, start: int, goal: int) -> list[int] | None:
-        """The shortest path as numbers of edges, by breadth-first search."""
+        """Returns the edge numbers of the shortest path, found by breadth-first search, or None."""
         reached_by: dict[int, tuple[int, int]] = {start: (-1, -1)}  # the node before, and the edge
         queue = deque([start])
         while queue:
@@ -202,7 +203,7 @@ class _Paths:
                     path.append(edge)
                 edges: list[int] = self._edges[path[::-1]].tolist()
                 return edges
-            for edge, other in self._following.of(node):
+            for edge, other in self._following.edges_from(node):
                 if other not in reached_by:
                     reached_by[other] = (node, edge)
                     queue.append(other)

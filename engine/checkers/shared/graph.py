@@ -71,7 +71,7 @@ class Graph:
         self._parts.append(_Part(source.astype(np.int32), target.astype(np.int32), kind, key))
 
     def mark(self) -> int:
-        """A mark for `back_to`, which removes the edges that were added since."""
+        """Returns a mark with which `back_to` removes the edges that are added from now on."""
         return len(self._parts)
 
     def back_to(self, mark: int) -> None:
@@ -82,7 +82,7 @@ class Graph:
         return np.arange(self.nodes - number, self.nodes)
 
     def ends(self) -> tuple[Nodes, Nodes]:
-        """The sources and the targets of all edges."""
+        """Returns the sources and the targets of all edges."""
         nothing = np.zeros(0, np.int32)
         source = np.concatenate([nothing, *(part.source for part in self._parts)])
         target = np.concatenate([nothing, *(part.target for part in self._parts)])
@@ -92,7 +92,7 @@ class Graph:
         return bool((components(self.nodes, *self.ends()) >= 0).any())
 
     def within(self, label: Nodes) -> EdgeColumns:
-        """The edges between nodes with the same label; a label below 0 equals no other."""
+        """Returns the edges between nodes with the same label. A label below 0 equals no other."""
         parts = [part.within(label) for part in self._parts]
         return EdgeColumns(*(np.concatenate(columns) for columns in zip(*parts, strict=True)))
 
@@ -143,7 +143,7 @@ class Graph:
         self.add(moments[last_before[later]], later, VIA)
 
     def order(self, hint: Ints) -> Ints | None:
-        """A topological order of the transactions, those with a lower hint first; None where there is a cycle."""
+        """Returns the transactions in topological order, lower hints first, or None if there is a cycle."""
         source, target = self.ends()
         degree = np.bincount(target, minlength=self.nodes).tolist()
         following = Following(self.nodes, source, target)
@@ -157,7 +157,7 @@ class Graph:
             visited += 1
             if node < self.count:
                 order.append(node)
-            for _, other in following.of(node):
+            for _, other in following.edges_from(node):
                 degree[other] -= 1
                 if not degree[other]:
                     heapq.heappush(ready, (hints[other], other))
@@ -173,8 +173,8 @@ class Following:
         self._first = np.searchsorted(source[self._order], np.arange(nodes + 1, dtype=source.dtype))
         self._known: dict[int, list[tuple[int, int]]] = {}
 
-    def of(self, node: int) -> list[tuple[int, int]]:
-        """The number and the target of each edge."""
+    def edges_from(self, node: int) -> list[tuple[int, int]]:
+        """Returns the number and the target of each edge that leaves the node."""
         if node not in self._known:
             edges = self._order[self._first[node] : self._first[node + 1]]
             self._known[node] = list(zip(edges.tolist(), self._target[edges].tolist(), strict=True))
@@ -182,7 +182,7 @@ class Following:
 
 
 def components(nodes: int, source: Nodes, target: Nodes) -> Nodes:
-    """The strongly connected component of each node; -1 for a node that is in no cycle."""
+    """Returns the strongly connected component of each node, or -1 for a node in no cycle."""
     if not len(source):
         return np.full(nodes, -1, np.int32)
     matrix = scipy.sparse.csr_array((np.ones(len(source)), (source, target)), shape=(nodes, nodes))

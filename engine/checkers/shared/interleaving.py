@@ -15,8 +15,12 @@ from engine.history.specs import ILLEGAL, Spec, State
 MAX_DEAD_ENDS = 1_000_000  # positions that are remembered
 
 
-def interleaving(spec: Spec, steps: Sequence[Step], deadline: float, unique: bool = False) -> SearchResult:
-    """`steps` has those of each process in their order; `deadline` is in time.monotonic().
+def find_interleaving(
+    spec: Spec, steps: Sequence[Step], deadline: float, unique: bool = False
+) -> SearchResult:
+    """Searches for one order of all steps that explains every answer and keeps each process's order.
+
+    `steps` has those of each process in their order, and `deadline` is in time.monotonic().
 
     `unique` promises registers that never hold a value twice: so all reads of a value come before it is overwritten.
     """
@@ -61,7 +65,7 @@ class _Process:
 
     @property
     def next_step(self) -> int:
-        """-1 where none is left."""
+        """Returns the process's next step that is not yet in the order, or -1 if none is left."""
         return self.steps[self.position] if self.position < len(self.steps) else -1
 
 
@@ -93,7 +97,7 @@ class _Walk:
         self._readers = Counter(expected)  # by key and value: the steps left that must find it
 
     def _expected_value(self, step: Step) -> tuple[State] | None:
-        """The value that a sure read or cas must find in its register."""
+        """Returns the value that a sure read or cas must find in its register."""
         f, value = step.call[:2]
         return None if step.optional or f in ("write", "put") else (value,)
 
@@ -143,7 +147,7 @@ class _Walk:
         return taken
 
     def choices(self) -> Iterator[int]:
-        """The changes that may come next: sure ones by their end, then one pending step for each call."""
+        """Returns the changes that may come next: sure ones by their end, then one pending step per call."""
         upcoming = [process.next_step for process in self._processes.values()]
         changes = [i for i in upcoming if i >= 0 and not self._only_reads[i]]
         changes.sort(key=lambda i: self._steps[i].end)
@@ -154,7 +158,7 @@ class _Walk:
         return iter([*changes, *pending.values()])
 
     def position(self) -> object:
-        """Two orders with equal positions can be continued in the same ways."""
+        """Returns a key that is equal for two orders if they can be continued in the same ways."""
         positions = tuple(process.position for process in self._processes.values())
         states = {key: state for key, state in self._states.items() if state != self._spec.initial}
         return positions, frozenset(self._used), frozenset(states.items())

@@ -9,9 +9,9 @@ from typing import Any, ClassVar
 
 import numpy as np
 
-from engine.checkers import Checker, shown
+from engine.checkers import Checker, describe_operation
 from engine.checkers.shared.anomalies import summary
-from engine.checkers.shared.cycles import NamedCycle, cycles
+from engine.checkers.shared.cycles import NamedCycle, find_cycles
 from engine.checkers.shared.graph import KINDS, TIME, Edge, Graph
 from engine.checkers.shared.replay import MAX_BRUTE_FORCE, Step, brute_force_order, replay_error, steps
 from engine.checkers.shared.search import SearchResult, search
@@ -24,7 +24,7 @@ from engine.history.specs import Spec
 from engine.parameters import param
 from engine.records.samples import Outcome
 from engine.records.verdict import CycleEdge, Finding, Judgement, Verdict
-from engine.runtime.garbage import paused
+from engine.runtime.garbage import pause_collector
 
 # Levels by Adya (1999): PL-1, PL-2, PL-2.99, PL-3. Snapshot isolation has no cycle without two adjacent rw edges
 # (Cerone and Gotsman, 2018) and no lost updates (Bailis and others, 2014). All reads are of single items, never of
@@ -49,8 +49,8 @@ MAX_FINDINGS = 8  # of a kind
 MAX_SEARCHED = 2_000  # transactions of which every order is tried, where any two may be swapped
 
 
-def rules_out(kind: str) -> list[str]:
-    """The levels that forbid an anomaly."""
+def levels_forbidding(kind: str) -> list[str]:
+    """Returns the isolation levels that forbid this kind of anomaly."""
     return [level for level, kinds in FORBIDS.items() if kind in kinds]
 
 
@@ -102,14 +102,14 @@ class Transactional(Checker):
 
     @abstractmethod
     def analyse(self, t: Transactions) -> Analysis:
-        """The dependencies and anomalies, without edges of real time."""
+        """Returns the dependencies and anomalies of the transactions, without real-time edges."""
 
     @abstractmethod
     def complete(self, analysis: Analysis) -> bool:
-        """Does the graph have the order of all versions, so that without a cycle there is a serial order?"""
+        """Returns whether the graph orders all versions, so that no cycle means there is a serial order."""
 
     def check(self, history: History) -> Judgement:
-        with paused():
+        with pause_collector():
             return self._check(history)
 
     def _check(self, history: History) -> Judgement:
@@ -122,29 +122,32 @@ class Transactional(Checker):
             return self._judgement(Verdict.UNKNOWN, analysis.unjudged, [])
         if self.level == "strict-serializable":
             analysis.graph.real_time(t.start, np.where(t.outcome == Outcome.OK, t.end, NEVER))
-        all_cycles = list(cycles(analysis.graph))
-        anomalies = [*analysis.anomalies, *(self._anomaly(t, cycle) for cycle in all_cycles if cycle.edges)]
+        all_cycles = list(find_cycles(analysis.graph))
+        anomalies = [
+            *analysis.anomalies,
+            *(self._cycle_anomaly(t, cycle) for cycle in all_cycles if cycle.edges),
+        ]
         forbidden_kinds = FORBIDS[self.level]
         forbidden = [anomaly for anomaly in anomalies if anomaly.kind in forbidden_kinds]
         allowed = sorted({anomaly.kind for anomaly in anomalies} - set(forbidden_kinds))
         besides = f"; seen besides: {', '.join(allowed)}" if allowed else ""
         if forbidden:
-            return self._violated(history, forbidden, besides)
+            return self._failed_judgement(history, forbidden, besides)
         if missed := [
             cycle.name for cycle in all_cycles if not cycle.edges and cycle.name in forbidden_kinds
         ]:
             why = f"too many cycles to check all of them for {', '.join(missed)}{besides}"
             return self._judgement(Verdict.UNKNOWN, why, [])
-        return self._held(history, analysis, besides, deadline)
+        return self._judge_without_anomaly(history, analysis, besides, deadline)
 
     # Violated
 
-    def _anomaly(self, t: Transactions, cycle: NamedCycle) -> Anomaly:
-        edges = [_describe(t, edge) for edge in cycle.edges]
+    def _cycle_anomaly(self, t: Transactions, cycle: NamedCycle) -> Anomaly:
+        edges = [_describe_edge(t, edge) for edge in cycle.edges]
         rows = [edge.source for edge in cycle.edges]
         return Anomaly(cycle.name, "; ".join(edge["why"] for edge in edges), rows, cycle=edges)
 
-    def _violated(self, history: History, forbidden: list[Anomaly], besides: str) -> Judgement:
+    def _failed_judgement(self, history: History, forbidden: list[Anomaly], besides: str) -> Judgement:
         findings = [self._finding(history, anomaly) for anomaly in forbidden]
         headline = summary((anomaly.kind for anomaly in forbidden), self.level)
         return self._judgement(Verdict.VIOLATED, headline + besides, findings)
@@ -153,30 +156,30 @@ class Transactional(Checker):
         finding: Finding = {
             "kind": anomaly.kind,
             "why": anomaly.why,
-            "rules_out": rules_out(anomaly.kind),
+            "rules_out": levels_forbidding(anomaly.kind),
         }
         if anomaly.key is not None:
             finding["key"] = anomaly.key
         if anomaly.cycle:
             finding["cycle"] = anomaly.cycle
-        finding["operations"] = [shown(op) for op in history.at(dict.fromkeys(anomaly.rows))]
+        finding["operations"] = [describe_operation(op) for op in history.at(dict.fromkeys(anomaly.rows))]
         if self.certify:
-            finding["certified"] = self._confirm(history, anomaly)
+            finding["certified"] = self._confirm_by_brute_force(history, anomaly)
         return finding
 
-    def _confirm(self, history: History, anomaly: Anomaly) -> str:
+    def _confirm_by_brute_force(self, history: History, anomaly: Anomaly) -> str:
         """Tries every serial order of the transactions that the anomaly is about."""
         if self.level not in SERIAL:
             return f"not confirmed by brute force, which tries serial orders, and {self.level} allows more"
-        needed = self._steps(history.at(self._support(history, anomaly)))
+        needed = self._steps(history.at(self._supporting_rows(history, anomaly)))
         if len(needed) > MAX_BRUTE_FORCE:
             return f"not confirmed by brute force: its limit is {MAX_BRUTE_FORCE} transactions, and this needs {len(needed)}"
         if brute_force_order(self._spec(), needed) is not None:
             return "not confirmed by brute force: the operations shown are not enough to rule out every order"
         return "brute force tried every order"
 
-    def _support(self, history: History, anomaly: Anomaly) -> list[int]:
-        """The rows of an anomaly, and of all writes to the keys that they read if these are not too many."""
+    def _supporting_rows(self, history: History, anomaly: Anomaly) -> list[int]:
+        """Returns an anomaly's rows, plus all writers of the keys they read unless those are too many."""
         t = transactions(history, self.WRITES, self.LISTS)
         rows = set(anomaly.rows)
         keys = np.unique(t.key[np.isin(t.txn, anomaly.rows) & ~t.write])
@@ -186,7 +189,9 @@ class Transactional(Checker):
 
     # Held
 
-    def _held(self, history: History, analysis: Analysis, besides: str, deadline: float) -> Judgement:
+    def _judge_without_anomaly(
+        self, history: History, analysis: Analysis, besides: str, deadline: float
+    ) -> Judgement:
         number = count(len(history), "transaction")
         analysis.deadline = deadline
         if not self.complete(analysis):
@@ -223,7 +228,7 @@ class Transactional(Checker):
         return self._judgement(Verdict.UNKNOWN, why, [])
 
     def _replay(self, history: History, analysis: Analysis) -> str:
-        """Replays an order that the graph allows."""
+        """Replays an order that the graph allows, and returns in words whether that certifies the pass."""
         t = analysis.t
         order = analysis.graph.order(np.where(t.end == NEVER, t.start, t.end))
         if order is None:
@@ -239,7 +244,7 @@ class Transactional(Checker):
         return SPECS.get(self.NAME)()
 
     def _steps(self, ops: list[Op]) -> list[Step]:
-        """Without times, unless the level promises an order in real time."""
+        """Returns the operations as steps, without their times unless the level is strict-serializable."""
         result = steps(self._spec(), ops)
         if self.level == "strict-serializable":
             return result
@@ -251,7 +256,7 @@ class Transactional(Checker):
         return Judgement(self.NAME, verdict, headline, expected, measured, findings)
 
 
-def _describe(t: Transactions, edge: Edge) -> CycleEdge:
+def _describe_edge(t: Transactions, edge: Edge) -> CycleEdge:
     source, target = int(t.index[edge.source]), int(t.index[edge.target])
     key = None if edge.key < 0 else t.keys.values[edge.key]
     verb = {

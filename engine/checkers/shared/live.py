@@ -9,7 +9,7 @@ import heapq
 from dataclasses import dataclass, field
 from typing import Any
 
-from engine.checkers import of_key, shown
+from engine.checkers import describe_operation, key_details
 from engine.history import Op
 from engine.history.columns import NEVER
 from engine.history.online import OnlineChecker
@@ -111,7 +111,7 @@ def _finding(why: str, ops: list[Op]) -> Finding:
     ops = sorted({op.index: op for op in ops}.values(), key=lambda op: op.invoked)
     return {
         "kind": "not linearizable",
-        **of_key(ops[0].key),
+        **key_details(ops[0].key),
         "why": why,
-        "operations": [shown(op) for op in ops],
+        "operations": [describe_operation(op) for op in ops],
     }

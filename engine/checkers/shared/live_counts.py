@@ -4,7 +4,7 @@ from collections import deque
 from dataclasses import dataclass, field
 from typing import Any
 
-from engine.checkers import of_key, shown
+from engine.checkers import describe_operation, key_details
 from engine.history import Op
 from engine.history.online import OnlineChecker
 from engine.history.set_elements import asked_range
@@ -17,7 +17,12 @@ MAX_WRITES = 100_000  # whose order `SessionOrder` remembers
 
 
 def _finding(kind: str, why: str, *ops: Op) -> Finding:
-    return {"kind": kind, **of_key(ops[0].key), "why": why, "operations": [shown(op) for op in ops]}
+    return {
+        "kind": kind,
+        **key_details(ops[0].key),
+        "why": why,
+        "operations": [describe_operation(op) for op in ops],
+    }
 
 
 class StaleElements(OnlineChecker):

@@ -37,20 +37,20 @@ class NumberedSteps:
         self._states: list[State] = []
         self._state_numbers: dict[State, int] = {}
         self.after: list[dict[int, int]] = [{} for _ in self._calls]  # by call: state -> next state
-        self.other = self._number(OTHER)
-        self.starts = list(dict.fromkeys(self._number(state) for state in starts))
+        self.other = self._state_number(OTHER)
+        self.starts = list(dict.fromkeys(self._state_number(state) for state in starts))
         self._order_events(steps)
 
     def step(self, state: int, i: int) -> int:
-        """The number of the state after step `i`, or -1 where the step is illegal."""
+        """Returns the number of the state after step `i`, or -1 if the step is illegal."""
         call = self.call[i]
         after = self.after[call].get(state)
         if after is None:
             next_state = self._spec.step(self._states[state], self._calls[call])
-            after = self.after[call][state] = -1 if next_state is ILLEGAL else self._number(next_state)
+            after = self.after[call][state] = -1 if next_state is ILLEGAL else self._state_number(next_state)
         return after
 
-    def _number(self, state: State) -> int:
+    def _state_number(self, state: State) -> int:
         number = self._state_numbers.get(state)
         if number is None:
             state_for_all = self._stand_in(state)
@@ -61,7 +61,7 @@ class NumberedSteps:
         return number
 
     def _order_events(self, steps: Sequence[Step]) -> None:
-        """`events` has i for the begin of step i and ~i for its end, by time; at equal times begins come first.
+        """Sorts the begins (i) and ends (~i) of the steps into `events`. At equal times, begins come first.
 
         `open` has the open steps at each event. In `bit`, steps share a bit if they are never open together.
         """

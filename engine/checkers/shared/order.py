@@ -14,7 +14,7 @@ from engine.history.columns import NEVER, Bools, Ints
 
 
 def candidate_order(steps: Sequence[Step]) -> list[int] | None:
-    """Positions in `steps`, whose calls must be reads, writes and cas that write each value once; else None.
+    """Proposes an order of the steps' positions. Returns None unless all are reads, writes and cas of unique values.
 
     The result is a candidate: only a replay shows whether it is a linearization.
     """
@@ -25,7 +25,7 @@ def candidate_order(steps: Sequence[Step]) -> list[int] | None:
     start, end = _ranks(steps)
     start = 2 * start
     end = np.where([step.optional for step in steps], NEVER, 2 * end + 1)
-    exists = _existing(cluster, parent, end)
+    exists = _find_existing_values(cluster, parent, end)
     root, depth = roots(np.where(exists, parent, -1))
     if (root[exists] < 0).any():
         return None
@@ -44,7 +44,7 @@ def candidate_order(steps: Sequence[Step]) -> list[int] | None:
 
 
 def _clusters(steps: Sequence[Step]) -> tuple[Ints, Ints] | None:
-    """By step the number of the value that it wrote or read; by value that of the value which its cas expected.
+    """Returns the number of each step's value, and for each value that of the one its cas expected.
 
     Number 0 is the initial value. The second array is -1 where no cas wrote the value. None for other operations,
     and where a value is written twice.
@@ -68,8 +68,8 @@ def _clusters(steps: Sequence[Step]) -> tuple[Ints, Ints] | None:
     return np.array([numbers[step.call[-1]] for step in steps], np.int64), parent
 
 
-def _existing(cluster: Ints, parent: Ints, end: Ints) -> Bools:
-    """The values that were acknowledged or read, and their ancestors. Other writes may have had no effect."""
+def _find_existing_values(cluster: Ints, parent: Ints, end: Ints) -> Bools:
+    """Marks the values that were acknowledged or read, and their ancestors. Others may never have existed."""
     exists = np.zeros(len(parent), bool)
     exists[0] = True
     exists[cluster[end != NEVER]] = True
@@ -83,14 +83,14 @@ def _existing(cluster: Ints, parent: Ints, end: Ints) -> Bools:
 
 
 def _ranks(steps: Sequence[Step]) -> tuple[Ints, Ints]:
-    """Starts and ends as ranks among all times."""
+    """Returns the steps' starts and ends as ranks among all times."""
     times = np.array([step.start for step in steps] + [step.end for step in steps], np.int64)
     ranks = np.unique(times, return_inverse=True)[1].ravel()
     return ranks[: len(steps)], ranks[len(steps) :]
 
 
 def _moments(first_end: Ints, last_start: Ints) -> Ints:
-    """When each block takes effect: a forward one at its first end, a backward one as soon as no forward one lasts."""
+    """Returns when each block takes effect: a forward one at its first end, a backward one once no forward one lasts."""
     is_forward = first_end < last_start
     forward = np.flatnonzero(is_forward)
     forward = forward[np.argsort(first_end[forward])]

@@ -41,7 +41,7 @@ class ProgramOrder:
         self._writers = rows[order]
 
     def _writer(self, key: Ints, value: Ints) -> Ints:
-        """The row that wrote each value, or INITIAL or NOBODY."""
+        """Returns the row that wrote each value, or INITIAL or NOBODY."""
         writer = np.full(len(key), NOBODY, np.int64)
         if len(self._pairs):
             wanted = key * len(self.c.values) + value
@@ -50,7 +50,7 @@ class ProgramOrder:
         return np.where(value == NONE, INITIAL, writer)
 
     def _find_existing(self, read: Bools) -> None:
-        """The operations that certainly took effect: answered, or the source of a value that one of these read.
+        """Finds the operations that certainly took effect: those answered, and the sources of what they read.
 
         `readers` are those that read a value, each with its `source`; `writes` are those that wrote one.
         """
@@ -92,7 +92,7 @@ class ProgramOrder:
         self._add_reads_before(earlier, later)
 
     def _seen_in_order(self) -> tuple[Ints, Ints]:
-        """Pairs of writes on one key of which some process saw the first before the second."""
+        """Returns the pairs of writes to one key of which some process saw the first before the second."""
         c = self.c
         row = np.concatenate([self.readers, self.writes])
         version = np.concatenate([self.source, self.writes])
@@ -107,7 +107,7 @@ class ProgramOrder:
         return self._write_pairs // max(len(c), 1), self._write_pairs % max(len(c), 1)
 
     def witnesses(self, first: int, second: int) -> tuple[int, int] | None:
-        """Two operations of one process that saw the value of the write `first`, then that of `second`."""
+        """Returns two operations of one process that saw the write `first` and then `second`, or None."""
         wanted = first * len(self.c) + second
         at = int(np.searchsorted(self._write_pairs, wanted))
         if at == len(self._write_pairs) or self._write_pairs[at] != wanted:
@@ -115,11 +115,11 @@ class ProgramOrder:
         return int(self._witnesses[0][at]), int(self._witnesses[1][at])
 
     def source_of(self, row: int) -> int:
-        """The write whose value the row read; below 0 for an initial value."""
+        """Returns the write whose value the row read, or a negative number for an initial value."""
         return int(self.source[np.searchsorted(self.readers, row)])
 
     def _add_reads_before(self, earlier: Ints, later: Ints) -> None:
-        """All reads of a value come before each write that is known to come after the write of the value."""
+        """Orders all reads of a value before each write that is known to overwrite it."""
         c, graph = self.c, self.graph
         is_cas = self._old[self.readers] >= 0
         is_plain = (self.source >= 0) & ~is_cas
@@ -134,7 +134,7 @@ class ProgramOrder:
         self._add_cas_before(self.readers[is_cas], self.source[is_cas], earlier, later)
 
     def _add_cas_before(self, cas: Ints, source: Ints, earlier: Ints, later: Ints) -> None:
-        """A cas comes right behind the write of its old value, so before all later writes of the key."""
+        """Orders each cas before all later writes of its key, as it directly follows its old value."""
         key = self.c.key[cas]
         # the initial value of each key is a version of its own
         version = np.where(source >= 0, source, -2 - key)
@@ -149,7 +149,7 @@ class ProgramOrder:
         self.graph.add(cas_of[earlier[has_cas]], later[has_cas], RW, self.c.key[later[has_cas]])
 
     def sources(self, rows: Sequence[int]) -> list[int]:
-        """The writes of all values that these rows read, that those writes read, and so on."""
+        """Returns the writes whose values these rows read, directly or through other writes."""
         sources: set[int] = set()
         todo = [row for row in rows if self._is_reader(row)]
         while todo:
@@ -166,7 +166,7 @@ class ProgramOrder:
     # Orders of the writes
 
     def explaining_hint(self) -> Ints | None:
-        """A number for each row by which the writes of each key are in a consistent order; None if none is found.
+        """Returns a sort key for each row that orders each key's writes without a cycle, or None.
 
         Tried are the times at which writes ended or were first read, ended, and began, then an order of the graph.
         The graph keeps the edges of the order.

@@ -48,7 +48,7 @@ def registers(c: Columns, words: Words) -> Registers:
 
 
 def scaled_times(c: Columns, blocks: int) -> tuple[Ints, Ints, int]:
-    """Starts and ends as small numbers, and a bound above all of them.
+    """Returns the starts and ends as small numbers, and a bound above all of them.
 
     Starts are even and ends odd, so that an end equals no start: operations that touch are concurrent. The numbers
     are so small that the bound times the number of keys and `blocks` fits into 64 bits.
@@ -69,6 +69,7 @@ def scaled_times(c: Columns, blocks: int) -> tuple[Ints, Ints, int]:
 
 
 def _hard_keys(c: Columns, words: Words, read: Bools, cas: Bools, new: Ints, rows: Ints) -> Bools:
+    """Marks the keys that only a search can judge: those with ambiguous values or other operations."""
     hard = np.zeros(len(c.keys), bool)
     if others := c.names() - {*words}:
         hard[c.key[c.named(*others) & (c.outcome != Outcome.FAIL)]] = True

@@ -23,7 +23,7 @@ class Step:
 
 
 def steps(spec: Spec, ops: Sequence[Op]) -> list[Step]:
-    """The steps of all operations that read or change something. Raises BadInput for an operation unknown to `spec`."""
+    """Returns a step for each operation that reads or changes data. Raises BadInput for an unknown one."""
     result = []
     for op in (part for whole in ops for part in spec.parts(whole)):
         call = spec.call(op)
@@ -35,7 +35,7 @@ def steps(spec: Spec, ops: Sequence[Op]) -> list[Step]:
 
 
 def replay_error(spec: Spec, steps: Sequence[Step], order: Sequence[int]) -> str:
-    """Why `order`, positions in `steps`, is not a linearization of them; empty where it is one."""
+    """Returns why `order` (positions in `steps`) is not a linearization, or "" if it is one."""
     if len(set(order)) != len(order):
         return "a step is in the order twice"
     if missing := {i for i, step in enumerate(steps) if not step.optional} - set(order):
@@ -55,7 +55,7 @@ def replay_error(spec: Spec, steps: Sequence[Step], order: Sequence[int]) -> str
 
 
 def process_order_error(steps: Sequence[Step], order: Sequence[int]) -> str:
-    """Why `order` does not keep the operations of each process in their order in `steps`; empty where it does."""
+    """Returns why `order` breaks the order of some process's operations, or "" if it doesn't."""
     latest: dict[int, int] = {}
     for position in order:
         process = steps[position].op.process
@@ -68,15 +68,15 @@ def process_order_error(steps: Sequence[Step], order: Sequence[int]) -> str:
 
 
 def brute_force_interleaving(spec: Spec, steps: Sequence[Step]) -> bool:
-    """Is there a legal order that keeps the steps of each process in theirs? Ignores all times."""
+    """Returns whether some legal order keeps each process's steps in sequence. Ignores all times."""
     processes: dict[int, list[Step]] = {}
     for step in steps:
         processes.setdefault(step.op.process, []).append(step)
-    return _interleaves(spec, list(processes.values()), {})
+    return _can_interleave(spec, list(processes.values()), {})
 
 
-def _interleaves(spec: Spec, processes: list[list[Step]], states: dict[Hashable, Hashable]) -> bool:
-    """`processes` have the steps that are left, `states` the state of each object so far."""
+def _can_interleave(spec: Spec, processes: list[list[Step]], states: dict[Hashable, Hashable]) -> bool:
+    """Returns whether the steps left in `processes` have a legal order from the objects' `states`."""
     if all(step.optional for left in processes for step in left):
         return True
     for n, left in enumerate(processes):
@@ -86,9 +86,9 @@ def _interleaves(spec: Spec, processes: list[list[Step]], states: dict[Hashable,
         rest = [*processes[:n], left[1:], *processes[n + 1 :]]
         key = step.op.key if spec.keyed else None
         after = spec.step(states.get(key, spec.initial), step.call)
-        if after is not ILLEGAL and _interleaves(spec, rest, {**states, key: after}):
+        if after is not ILLEGAL and _can_interleave(spec, rest, {**states, key: after}):
             return True
-        if step.optional and _interleaves(spec, rest, states):
+        if step.optional and _can_interleave(spec, rest, states):
             return True
     return False
 
@@ -96,19 +96,19 @@ def _interleaves(spec: Spec, processes: list[list[Step]], states: dict[Hashable,
 def brute_force_order(
     spec: Spec, steps: Sequence[Step], starts: Sequence[Hashable] | None = None
 ) -> list[int] | None:
-    """The first linearization, as positions in `steps`; None where there is none from any state in `starts`."""
+    """Returns the first linearization as positions in `steps`, or None if no start state has one."""
     for start in [spec.initial] if starts is None else starts:
-        order = _extend(spec, steps, start, [])
+        order = _complete_order(spec, steps, start, [])
         if order is not None:
             return order
     return None
 
 
-def _extend(spec: Spec, steps: Sequence[Step], state: Hashable, order: list[int]) -> list[int] | None:
+def _complete_order(spec: Spec, steps: Sequence[Step], state: Hashable, order: list[int]) -> list[int] | None:
     if all(steps[i].optional for i in range(len(steps)) if i not in order):
         return order
     for i, after in next_steps(spec, steps, state, order):
-        longer = _extend(spec, steps, after, [*order, i])
+        longer = _complete_order(spec, steps, after, [*order, i])
         if longer is not None:
             return longer
     return None
@@ -117,7 +117,7 @@ def _extend(spec: Spec, steps: Sequence[Step], state: Hashable, order: list[int]
 def next_steps(
     spec: Spec, steps: Sequence[Step], state: Hashable, order: Sequence[int]
 ) -> Iterator[tuple[int, Hashable]]:
-    """The positions in `steps` that may follow those in `order`, each with the state after it."""
+    """Yields the positions in `steps` that may follow those in `order`, each with the state after it."""
     left = [i for i in range(len(steps)) if i not in order]
     for i in left:
         if any(steps[j].end < steps[i].start for j in left if not steps[j].optional):

@@ -33,8 +33,11 @@ Search = Generator[None, None, SearchResult]
 def search(
     spec: Spec, steps: Sequence[Step], deadline: float, starts: Sequence[State] | None = None
 ) -> SearchResult:
-    """`deadline` is in time.monotonic(); `starts` are the possible states at first, else that of the spec."""
-    running = searching(spec, steps, starts)
+    """Searches for a linearization until `deadline`, which is in time.monotonic().
+
+    `starts` are the possible first states. The default is the spec's initial state.
+    """
+    running = start_search(spec, steps, starts)
     while True:
         try:
             next(running)
@@ -45,8 +48,8 @@ def search(
             return SearchResult(None)
 
 
-def searching(spec: Spec, steps: Sequence[Step], starts: Sequence[State] | None = None) -> Search:
-    """The same search, which pauses after each TURN."""
+def start_search(spec: Spec, steps: Sequence[Step], starts: Sequence[State] | None = None) -> Search:
+    """Returns the search for a linearization as a generator that pauses after each TURN."""
     return _Search(NumberedSteps(spec, steps, [spec.initial] if starts is None else starts)).run()
 
 
@@ -63,7 +66,7 @@ class _Search:
         stack: list[_Configuration] = [(0, state, 0, 0, None) for state in reversed(steps.starts)]
         count = 0
         while stack:
-            place, state, done, used, order = self._advanced(stack.pop())
+            place, state, done, used, order = self._advance(stack.pop())
             if place == len(steps.events):
                 return SearchResult(True, _as_list(order))
             count += 1
@@ -74,11 +77,11 @@ class _Search:
             if self._is_new(place, state, done, used):
                 if steps.optional[~steps.events[place]]:  # the step that ends may have had no effect
                     stack.append((place + 1, state, done, used, order))
-                stack += self._continued(place, state, done, used, order)
+                stack += self._next_configurations(place, state, done, used, order)
         return SearchResult(False, failed=~steps.events[self._furthest] if self._furthest >= 0 else None)
 
-    def _advanced(self, configuration: "_Configuration") -> "_Configuration":
-        """Goes on to the next end of a step that is not in the order."""
+    def _advance(self, configuration: "_Configuration") -> "_Configuration":
+        """Advances a configuration to the next end of a step that is not yet in the order."""
         place, state, done, used, order = configuration
         steps = self._steps
         events, bit, only_reads, optional = steps.events, steps.bit, steps.only_reads, steps.optional
@@ -97,7 +100,7 @@ class _Search:
         return len(events), state, done, used, order
 
     def _is_new(self, place: int, state: int, done: int, used: int) -> bool:
-        """Was no configuration visited that differs from this one at most in having more optional steps left?"""
+        """Records the configuration, and returns False if it was visited with these or more optional steps left."""
         self._furthest = max(self._furthest, place)
         visited = self._visited.setdefault((place, state, done), [])
         if any(other & used == other for other in visited):
@@ -105,10 +108,10 @@ class _Search:
         visited.append(used)
         return True
 
-    def _continued(
+    def _next_configurations(
         self, place: int, state: int, done: int, used: int, order: Order
     ) -> Iterator["_Configuration"]:
-        """The configurations with one more change in the order, the most promising last."""
+        """Yields the configurations with one more change in the order, the most promising last."""
         steps = self._steps
         optional, bit = steps.optional, steps.bit
         ending = ~steps.events[place]
@@ -135,7 +138,7 @@ class _Search:
             yield place, after, next_done, next_used, next_order
 
     def _choices(self, place: int, done: int, used: int) -> Iterable[int]:
-        """The open changes that are not in the order; of equal ones only the first to end, which can stand for all."""
+        """Returns the open changes not yet in the order. Of equal ones, the first to end stands for all."""
         steps = self._steps
         call, bit = steps.call, steps.bit
         first: dict[int, int] = {}

@@ -25,7 +25,7 @@ class Access(NamedTuple):
 
 
 def serial_order(transactions: Sequence[Access], deadline: float, *, real_time: bool) -> list[int] | None:
-    """The positions of `transactions`, which are sorted by start, in an order that explains all reads.
+    """Returns the positions of `transactions`, which are sorted by start, in an order that explains all reads.
 
     None where none was found, which does not prove that there is none. With `real_time`, a transaction that ended
     comes before those that began later: most stores keep that order, and it leaves few choices.
@@ -65,7 +65,7 @@ class _State:
         self.placed: list[tuple[int, dict[int, int]]] = []  # each with the versions that it replaced
 
     def choices(self) -> list[int]:
-        """The transactions that can come next, the most promising last."""
+        """Returns the transactions that can come next, the most promising last."""
         transactions = self._transactions
         ready = []
         i = self._next[-1]
@@ -83,6 +83,7 @@ class _State:
         return sorted(ready, key=lambda i: -transactions[i].end)
 
     def _is_ready(self, t: Access) -> bool:
+        """Returns whether `t` reads only current versions, and overwrites none that others must still read."""
         current = self._current
         return all(current.get(key, ~key) == version for key, version in t.reads.items()) and all(
             self._readers[current.get(key, ~key)] == (key in t.reads) for key in t.writes

@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from engine.history import History
 from engine.history.columns import NEVER, Bools, Columns, Ints, Table
-from engine.history.transactions import micros
+from engine.history.transactions import parse_steps
 from engine.records.samples import Outcome
 
 CHUNK = 1 << 12  # transactions that are taken at once, so that they stay in the cache
@@ -45,19 +45,19 @@ class Transactions:
     def __len__(self) -> int:
         return len(self.index)
 
-    def packed(self, key: Ints, value: Ints) -> Ints:
-        """One number for each pair of a key and a value."""
+    def pack_key_value(self, key: Ints, value: Ints) -> Ints:
+        """Returns one number for each pair of a key and a value."""
         pairs: Ints = key * len(self.values) + value
         return pairs
 
-    def packed_txn(self, txn: Ints, key: Ints) -> Ints:
-        """One number for each pair of a transaction and a key."""
+    def pack_txn_key(self, txn: Ints, key: Ints) -> Ints:
+        """Returns one number for each pair of a transaction and a key."""
         pairs: Ints = txn * len(self.keys) + key
         return pairs
 
 
 def transactions(history: History, writes: str, lists: bool) -> Transactions:
-    """`writes` is the f of a step that writes; `lists` tells whether reads give lists.
+    """Returns the history's transactions as columns. `writes` is the f of a write step, `lists` whether reads give lists.
 
     Raises BadInput naming the first malformed operation.
     """
@@ -67,14 +67,14 @@ def transactions(history: History, writes: str, lists: bool) -> Transactions:
     builder = _Builder(writes, lists, ok)
     value = c.values.values.__getitem__
     for start in range(0, len(codes), CHUNK):
-        if not builder.take(list(map(value, codes[start : start + CHUNK].tolist())), start):
+        if not builder.add_chunk(list(map(value, codes[start : start + CHUNK].tolist())), start):
             for op in history.ops:
-                micros(op, writes)
+                parse_steps(op, writes)
             raise AssertionError("a transaction is malformed, and none of them is")
     return builder.transactions(c)
 
 
-class _Coded:
+class _CodeCollector:
     """The codes of values that come in parts. Whole numbers are coded at the end, many at a time."""
 
     def __init__(self, table: Table) -> None:
@@ -90,7 +90,7 @@ class _Coded:
         self._parts.append(self._table.codes(values) if part is None else part)
 
     def _as_numbers(self, values: Sequence[int]) -> Ints | None:
-        """None where a number does not fit into 64 bits."""
+        """Returns the values as an array, or None if one does not fit into 64 bits."""
         try:
             return np.fromiter(values, np.int64, len(values))
         except OverflowError:
@@ -122,15 +122,15 @@ class _Builder:
         self._ok = ok
         self.keys = Table()
         self.values = Table()
-        self._key_codes = _Coded(self.keys)
-        self._value_codes = _Coded(self.values)
+        self._key_codes = _CodeCollector(self.keys)
+        self._value_codes = _CodeCollector(self.values)
         self._txn: list[Ints] = []
         self._write: list[Bools] = []
         self._read_lists: list[Any] = []
         self._lengths: list[Ints] = []
 
-    def take(self, transactions: list[Any], first_row: int) -> bool:
-        """False where one is malformed."""
+    def add_chunk(self, transactions: list[Any], first_row: int) -> bool:
+        """Adds the steps of a chunk of transactions. Returns False if one is malformed."""
         if not set(map(type, transactions)) <= LISTS:
             return False
         steps = list(chain.from_iterable(transactions))
@@ -143,10 +143,10 @@ class _Builder:
             return False
         lengths = np.fromiter(map(len, transactions), np.int64, len(transactions))
         txn = np.repeat(np.arange(first_row, first_row + len(transactions)), lengths)
-        return self._take_steps(txn, is_write, parts[1::3], parts[2::3])
+        return self._add_steps(txn, is_write, parts[1::3], parts[2::3])
 
-    def _take_steps(self, txn: Ints, is_write: bytes, keys: list[Any], values: list[Any]) -> bool:
-        """Leaves out the reads of unanswered transactions; False where a key or a value is malformed."""
+    def _add_steps(self, txn: Ints, is_write: bytes, keys: list[Any], values: list[Any]) -> bool:
+        """Adds the steps, except reads of unanswered transactions. Returns False if one is malformed."""
         key_types = set(map(type, keys))
         written = list(compress(values, is_write))
         read = list(compress(values, is_write.translate(INVERTED)))

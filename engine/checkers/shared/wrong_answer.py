@@ -20,7 +20,7 @@ class WrongAnswer(NamedTuple):
 
 
 def wrong_answer(spec: Spec, core: Core) -> WrongAnswer | None:
-    """The last read of a core, by trying every order of the other steps; None without a read or with too many steps."""
+    """Returns a core's last read and the states it could have seen, or None without a read or if too large."""
     reads = [step for step in core.steps if not step.optional and spec.only_reads(step.call)]
     if not reads or len(core.steps) > MAX_STEPS:
         return None
@@ -28,18 +28,18 @@ def wrong_answer(spec: Spec, core: Core) -> WrongAnswer | None:
     others = [step for step in core.steps if step is not read]
     possible: dict[State, None] = {}  # an ordered set
     for start in [spec.initial] if core.starts is None else core.starts:
-        _extend(spec, others, start, [], read, possible)
+        _collect_possible_states(spec, others, start, [], read, possible)
     return WrongAnswer(read, list(possible)[:MAX_STATES])
 
 
-def _extend(
+def _collect_possible_states(
     spec: Spec, steps: Sequence[Step], state: State, order: list[int], read: Step, possible: dict[State, None]
 ) -> bool:
-    """Can `order` be completed? If so, adds `state` to `possible` where `read` may come next in it."""
+    """Returns whether `order` can be completed. If so, adds `state` to `possible` if `read` may be next."""
     left = [i for i in range(len(steps)) if i not in order]
     complete = all(steps[i].optional for i in left)
     for i, after in next_steps(spec, steps, state, order):
-        complete |= _extend(spec, steps, after, [*order, i], read, possible)
+        complete |= _collect_possible_states(spec, steps, after, [*order, i], read, possible)
     read_may_follow = all(steps[i].start <= read.end for i in order)
     rest_may_follow = all(steps[i].optional or steps[i].end >= read.start for i in left)
     if complete and read_may_follow and rest_may_follow:

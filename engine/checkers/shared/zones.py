@@ -67,7 +67,7 @@ class _ZoneCheck:
         self.block_of: Ints | None = None  # by cluster, where there are cas operations
 
     def _index_writers(self) -> None:
-        """For `_cluster_of`: an array by value, or sorted pairs of key and value if keys share values."""
+        """Builds the lookup of `_cluster_of`: an array by value, or sorted pairs if keys share values."""
         self.values_are_shared = len(self.new) > 0 and bool(np.bincount(self.new).max() > 1)
         if self.values_are_shared:
             pairs = self.c.key[self.rows] * len(self.c.values) + self.new
@@ -78,7 +78,7 @@ class _ZoneCheck:
             self.writer[self.new] = np.arange(len(self.new))
 
     def _cluster_of(self, key: Ints, value: Ints) -> Ints:
-        """The cluster of each value; -1 where nobody wrote it."""
+        """Returns the cluster of each value, or -1 where no client wrote it."""
         if not len(self.rows):
             cluster = np.full(len(key), -1, np.int64)
         elif self.values_are_shared:
@@ -94,7 +94,7 @@ class _ZoneCheck:
     def result(self) -> Zones:
         if not (written := self.cluster >= 0).all():
             unwritten = self.reads[~written]
-            self._violate(unwritten, lambda i: unwritten[[i]])
+            self._note_violations(unwritten, lambda i: unwritten[[i]])
             self.reads = self.reads[written]
             self.cluster = self.cluster[written]
         clusters = self._clusters()
@@ -118,25 +118,25 @@ class _ZoneCheck:
         return _Clusters(key, first_end, last_start, np.concatenate([self.rows, np.full(keys, -1)]))
 
     def _check_early_reads(self, clusters: _Clusters) -> None:
-        """Reads that ended before the write of their value began."""
+        """Finds reads that ended before the write of their value began."""
         start = self.start[self.rows]
         if (clusters.first_end[: len(start)] >= start).all():
             return
         start = np.concatenate([start, np.zeros(len(self.c.keys), np.int64)])
         early = np.flatnonzero(self.end[self.reads] < start[self.cluster])
-        self._violate(
+        self._note_violations(
             self.reads[early],
             lambda i: np.array([self.rows[self.cluster[early[i]]], self.reads[early[i]]]),
         )
 
-    def _violate(self, rows: Ints, core: Callable[[int], Ints]) -> None:
+    def _note_violations(self, rows: Ints, core: Callable[[int], Ints]) -> None:
         """Notes the key of each row as violated; `core(i)` gives the rows that explain the violation of `rows[i]`."""
         for i, key in enumerate(self.c.key[rows].tolist()):
             if self._add_violated(key):
                 self.violated[key] = core(i)
 
     def _add_violated(self, key: int) -> bool:
-        """Should the violation be explained? Only the first of each key is, and only for a few keys."""
+        """Notes a violated key, and returns whether to explain it: once a key, and only for a few keys."""
         if key in self.violated_keys:
             return False
         self.violated_keys.add(key)
@@ -145,7 +145,7 @@ class _ZoneCheck:
     # Chains of cas operations
 
     def _connect_by_cas(self, clusters: _Clusters) -> tuple[_Clusters, Ints]:
-        """Blocks of the clusters that certainly exist, and the number of each block.
+        """Joins the clusters that certainly exist into blocks along their cas, and returns those with their numbers.
 
         The parent of a cluster that a cas wrote is the cluster of the old value.
         """
@@ -166,24 +166,24 @@ class _ZoneCheck:
         self._check_cas(cas, parent)
         root, depth = roots(np.where(exists, parent, -1))
         loops = np.flatnonzero(root < 0)
-        self._violate(clusters.row[loops], lambda i: self._evidence(loops[[i]], cas, parent))
+        self._note_violations(clusters.row[loops], lambda i: self._evidence(loops[[i]], cas, parent))
         chosen = np.flatnonzero(exists & (root >= 0))
         chosen = chosen[np.lexsort((depth[chosen], root[chosen]))]
         return self._blocks(clusters, chosen, root[chosen])
 
     def _check_cas(self, cas: Ints, parent: Ints) -> None:
-        """A cas whose old value nobody wrote, and two cas with the same old value."""
+        """Finds each cas whose old value was never written, and any two cas with the same old value."""
         orphans = cas[parent[cas] < 0]
-        self._violate(self.rows[orphans], lambda i: self._evidence(orphans[[i]], cas, parent))
+        self._note_violations(self.rows[orphans], lambda i: self._evidence(orphans[[i]], cas, parent))
         order = cas[np.argsort(parent[cas], kind="stable")]
         twice = np.flatnonzero((parent[order][1:] == parent[order][:-1]) & (parent[order][1:] >= 0))
-        self._violate(
+        self._note_violations(
             self.rows[order[twice]],
             lambda i: self._evidence(order[[twice[i], twice[i] + 1]], cas, parent),
         )
 
     def _evidence(self, clusters: Ints, cas: Ints, parent: Ints) -> Ints:
-        """The rows of these clusters, of their ancestors, and of descendants that prove that they exist."""
+        """Returns the rows of these clusters, of their ancestors, and of descendants that prove they exist."""
         chosen: list[int] = []
         for cluster in clusters.tolist():
             ancestor = cluster
@@ -198,12 +198,12 @@ class _ZoneCheck:
         return self._members(np.array(chosen, np.int64))
 
     def _is_observed(self, cluster: int) -> bool:
-        """Was its write acknowledged, or its value read?"""
+        """Returns whether the cluster's write was acknowledged, or its value was read."""
         acknowledged = self.c.outcome[self.rows[cluster]] == Outcome.OK
         return bool(acknowledged or (self.cluster == cluster).any())
 
     def _blocks(self, clusters: _Clusters, chosen: Ints, root: Ints) -> tuple[_Clusters, Ints]:
-        """`chosen` clusters stand in the order of their blocks, and of the cas operations in each block."""
+        """Merges the `chosen` clusters, sorted by block and then by cas, and notes those out of time order."""
         is_first = np.ones(len(chosen), bool)
         is_first[1:] = root[1:] != root[:-1]
         first_end = clusters.first_end[chosen]
@@ -213,7 +213,9 @@ class _ZoneCheck:
         # A cluster must not end before an earlier one of its block began.
         latest = np.maximum.accumulate(block * self.time_span + last_start) - block * self.time_span
         late = np.flatnonzero((first_end[1:] < latest[:-1]) & ~is_first[1:]) + 1
-        self._violate(clusters.row[chosen[late]], lambda i: self._members(chosen[block == block[late[i]]]))
+        self._note_violations(
+            clusters.row[chosen[late]], lambda i: self._members(chosen[block == block[late[i]]])
+        )
         self.block_of = np.full(len(clusters.key), -1, np.int64)
         self.block_of[chosen] = block
         firsts = np.flatnonzero(is_first)
@@ -228,7 +230,7 @@ class _ZoneCheck:
         return blocks, np.arange(len(firsts))
 
     def _members(self, clusters: Ints) -> Ints:
-        """The writes of these clusters, and the reads that bound their zones: the first to end, the last to start."""
+        """Returns the writes of these clusters, and for each the first read to end and the last to start."""
         members = [self.rows[clusters[clusters < len(self.rows)]]]
         for cluster in clusters:
             reads = self.reads[self.cluster == cluster]
@@ -239,7 +241,10 @@ class _ZoneCheck:
     # Zones
 
     def _check_overlaps(self, clusters: _Clusters, number: Ints | None) -> None:
-        """`number` has the number of each cluster, or of each block; None where it is the position."""
+        """Finds forward zones that overlap each other, or that contain a backward zone.
+
+        `number` has the number of each cluster or block, or is None if that is its position.
+        """
         low, high = clusters.first_end, clusters.last_start
         many_keys = len(self.c.keys) > 2
         if many_keys:  # one time axis for all keys, one behind the other
@@ -255,7 +260,7 @@ class _ZoneCheck:
         begins = begins[order]
         ends = high[forward]
         overlapping = np.flatnonzero(begins[1:] < ends[:-1])
-        self._violate_pairs(clusters, number, forward[overlapping], forward[overlapping + 1])
+        self._note_violated_pairs(clusters, number, forward[overlapping], forward[overlapping + 1])
         if not len(forward) or not len(backward):
             return
         wanted = high[backward]
@@ -265,9 +270,11 @@ class _ZoneCheck:
             wanted = wanted[order]
         container = np.searchsorted(begins, wanted) - 1
         is_inside = (container >= 0) & (ends[container] > low[backward])
-        self._violate_pairs(clusters, number, forward[container[is_inside]], backward[is_inside])
+        self._note_violated_pairs(clusters, number, forward[container[is_inside]], backward[is_inside])
 
-    def _violate_pairs(self, clusters: _Clusters, number: Ints | None, first: Ints, second: Ints) -> None:
+    def _note_violated_pairs(
+        self, clusters: _Clusters, number: Ints | None, first: Ints, second: Ints
+    ) -> None:
         """Notes the keys of pairs of clusters or blocks that cannot be ordered."""
         for a, b in zip(first.tolist(), second.tolist(), strict=True):
             key = int(clusters.key[a])
@@ -279,7 +286,7 @@ class _ZoneCheck:
 
 
 def roots(parent: Ints) -> tuple[Ints, Ints]:
-    """The root of each node, or -1 in a loop, and its depth; `parent` is -1 for roots. By pointer doubling."""
+    """Returns each node's root (-1 in a loop) and depth, by pointer doubling. `parent` is -1 for roots."""
     ancestor = np.where(parent >= 0, parent, np.arange(len(parent)))
     depth = (parent >= 0).astype(np.int64)
     for _ in range(len(parent).bit_length() + 1):

@@ -33,29 +33,29 @@ class Access(NamedTuple):
         own = Library(self.library.service)
         return Access(own, self.route if self.route.source is Source.ENTRY else own.usual_route())
 
-    def moved(self, service: Target) -> "Access":
+    def at_new_addresses(self, service: Target) -> "Access":
         """Returns the access to the same nodes at their new addresses. It asks no server, since one may be silent."""
         library = copy.copy(self.library)
         library.service = service
-        return _with(library)
+        return _choose_route(library)
 
     @property
     def limits_waiting(self) -> bool:
-        """Whether the URL tells the library when to give up an open connection to a frozen node."""
+        """Returns whether the URL tells the library when to give up an open connection to a frozen node."""
         return any(map(LIMITS_WAITING.search, self.route.connection.url_options))
 
     @property
     def words(self) -> str:
-        """Such as `redis-py and its defaults, through 3 Sentinels`."""
+        """Describes the library and its route, as in `redis-py and its defaults, through 3 Sentinels`."""
         name, options = self.library.name_on(self.route), self.route.connection.url_options
         if name != OWN_CLIENT:
             given = [f"`{option}={value}`" for option, value in options.items()]
             name = text.join([name, *(given or ["its defaults"])])
-        return f"{name}, {_where(self.route)}"
+        return f"{name}, {_describe_route(self.route)}"
 
     @property
     def url_hosts(self) -> str:
-        return _hosts(self.url) if self.url else ""
+        return _describe_hosts(self.url) if self.url else ""
 
     @property
     def note(self) -> str:
@@ -67,17 +67,20 @@ class Access(NamedTuple):
 
 
 async def access_to(service: Target, others: Sequence[Target], *, live: bool = True) -> Access:
-    """`others` may have the services that it depends on. Without `live`, no server is asked."""
+    """Chooses the library and route of a service's test clients. Without `live`, it asks no server.
+
+    `others` may have the services that it depends on.
+    """
     name = REGISTRY.get(service.kind)._library
     library_type: type[Library] = pkgutil.resolve_name(name) if name else Library
     library = library_type(service, [each for each in others if each.name in service.depends_on])
     if live:
         with suppress(TimeoutError, EngineError):
             await asyncio.wait_for(library.learn(), LEARN_TIMEOUT)
-    return _with(library)
+    return _choose_route(library)
 
 
-def _with(library: Library) -> Access:
+def _choose_route(library: Library) -> Access:
     service = library.service
     if entry := service.entry_node:
         return Access(library, Route((entry.address,), entry.connection, Source.ENTRY))
@@ -91,18 +94,18 @@ def _with(library: Library) -> Access:
     return Access(library, library.usual_route(), url)
 
 
-def _where(route: Route) -> str:
+def _describe_route(route: Route) -> str:
     if route.sentinels and len(route.addresses) == 1:
-        return f"through Sentinel at {_hosts(route)}"
+        return f"through Sentinel at {_describe_hosts(route)}"
     if route.sentinels:
         return f"through {text.count(len(route.addresses), 'Sentinel')}"
     if route.source is Source.ENTRY:
-        return f"through {_hosts(route)}"
+        return f"through {_describe_hosts(route)}"
     if route.source is Source.NODES and len(route.addresses) > 1:
         return f"given the addresses of all {len(route.addresses)} nodes"
-    return f"at {_hosts(route)}"
+    return f"at {_describe_hosts(route)}"
 
 
-def _hosts(route: Route) -> str:
+def _describe_hosts(route: Route) -> str:
     shown, more = route.addresses[:MAX_SHOWN], len(route.addresses) - MAX_SHOWN
     return text.join([*shown, f"{more} more"] if more > 0 else shown)

@@ -21,7 +21,7 @@ class Timeout(NamedTuple):
     sentence: str
 
     def advice(self, route: Route) -> str:
-        """Returns "" if the route already waits no longer than this. A value of 0 turns a timeout off."""
+        """Returns the advice to set this timeout, or "" if the route has one as short. 0 means no timeout."""
         if 0 < float(route.connection.url_options.get(self.option, 0)) <= self.value:
             return ""
         return self.sentence.format(f"`{self.option}={self.value:g}`")
@@ -45,7 +45,7 @@ class BrokerLibrary(Library):
 def numeric_options(route: Route, kind: str) -> dict[str, float]:
     """Returns the URL's options for the library of this type of service, with whole numbers as `int`."""
     given = route.connection.url_options
-    numbers = {name: float(given[name]) for name in kinds.of(kind)._library_options if name in given}
+    numbers = {name: float(given[name]) for name in kinds.facts_of(kind)._library_options if name in given}
     return {name: int(number) if number.is_integer() else number for name, number in numbers.items()}
 
 

@@ -44,7 +44,7 @@ class Library:
         return Route(addresses, self.service.connection, Source.NODES)
 
     def why_not_following(self, url: Route) -> str:
-        """Completes "The URL …" if a client of that URL can't follow every failover of the cluster; else returns ""."""
+        """Returns why the URL can't follow every failover, as the rest of "The URL …", or "" if it can."""
         return "names a single node" if len(url.addresses) == 1 else ""
 
     def advice_for_url(self) -> str:

@@ -11,7 +11,9 @@ from engine.wire import reach
 
 
 def resolve_as_application(service: Callable[[], Target]) -> None:
-    """Changes the whole process, and needs the event loop of asyncio. `service` returns the current nodes.
+    """Makes this whole process resolve the names that the service's nodes announce.
+
+    It needs the event loop of asyncio. `service` returns the current nodes.
 
     A cluster in Compose sends its clients to names such as `db-2`, which only its own network resolves.
     """
@@ -29,7 +31,7 @@ def resolve_as_application(service: Callable[[], Target]) -> None:
 
 
 def _refuse_forbidden(event: str, arguments: tuple[Any, ...]) -> None:
-    """Libraries connect to addresses that a server names, and don't ask `reach` themselves."""
+    """Audit hook that refuses connections to forbidden addresses, which a server may name to a library."""
     if (
         event == "socket.connect"
         and isinstance(address := arguments[1], tuple)

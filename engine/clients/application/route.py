@@ -3,7 +3,7 @@
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
-from engine.target import Node, Target, identity
+from engine.target import Node, Target, normalize_address
 from engine.target.connection import Connection
 
 
@@ -39,7 +39,9 @@ class Route:
 def node_at(service: Target, address: str) -> Node | None:
     """Returns the node that has this address, by any of its names."""
     for node in service.nodes_and_entry:
-        if identity(address) in map(identity, (node.address, node.own_address, *node.aliases)):
+        if normalize_address(address) in map(
+            normalize_address, (node.address, node.own_address, *node.aliases)
+        ):
             return node
     return None
 

@@ -22,12 +22,12 @@ NOT_METADATA = {*FIXED_HEADERS, "accept", "connection", "content-length", "host"
 
 
 def metadata_of(headers: Iterable[tuple[str, str]]) -> Metadata:
-    """Leaves out the headers that belong to HTTP itself. Raises Refused for a header that can't be sent."""
+    """Turns headers into gRPC metadata, without HTTP's own. Raises Refused for one that can't be sent."""
     metadata = [(name.lower(), value) for name, value in headers if name.lower() not in NOT_METADATA]
-    return [(name, _checked(name, value)) for name, value in metadata]
+    return [(name, _encode_header_value(name, value)) for name, value in metadata]
 
 
-def _checked(name: str, value: str) -> str:
+def _encode_header_value(name: str, value: str) -> str:
     if not (re.fullmatch(r"[a-z0-9_.-]+", name) and value.isascii() and value.isprintable()):
         raise Refused(f"The header {name} has characters that gRPC can't send.", "Use plain ASCII.")
     if not name.endswith("-bin"):
@@ -39,7 +39,7 @@ def _checked(name: str, value: str) -> str:
 
 
 class Channel:
-    """Calls name `authority` as their host, unless the connection names another one."""
+    """A connection to one node. Calls name `authority` as their host, unless the connection names another."""
 
     def __init__(self, host: str, port: int, authority: str, connection: Connection) -> None:
         self._host, self._port = host, port
@@ -53,9 +53,9 @@ class Channel:
         self._open: WeakSet[Streams] = WeakSet()
 
     async def call(self, path: str, messages: Sequence[bytes], metadata: Metadata, host: str = "") -> Reply:
-        """Sends no deadline, which services would pass on in place of their own.
+        """Makes one gRPC call. Raises WireError, and Refused for a bad certificate file.
 
-        Raises WireError, and Refused for a bad certificate file.
+        It sends no deadline, which services would pass on in place of their own.
         """
         headers = [
             (":method", "POST"),
@@ -72,7 +72,7 @@ class Channel:
         return await (await self._connect()).call(headers, body)
 
     async def _connect(self) -> Streams:
-        """Each call that finds no usable connection opens its own. Later calls share the latest."""
+        """Opens a new connection, which later calls share, and retires the previous one."""
         if tls := self._connection.context():
             tls.set_alpn_protocols(["h2"])
         try:

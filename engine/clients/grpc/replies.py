@@ -66,14 +66,14 @@ class Reply(NamedTuple):
         return f"{self.code.name}: {self.details}" if self.details else self.code.name
 
 
-def of_reset(error_code: int) -> Reply:
+def reply_from_reset(error_code: int) -> Reply:
     return Reply(
         BY_RESET.get(error_code, Code.INTERNAL), f"the call was reset with HTTP/2 error {error_code:d}"
     )
 
 
-def of_response(headers: Metadata, body: bytes) -> Reply:
-    """`headers` include the trailers. Raises Lost for an answer that is too large."""
+def reply_from_response(headers: Metadata, body: bytes) -> Reply:
+    """Parses a response, whose `headers` include the trailers. Raises Lost if it is too large."""
     fields = dict(headers)
     metadata = [(name, value) for name, value in headers if not name.startswith(":")]
     if "grpc-status" not in fields:
@@ -83,13 +83,13 @@ def of_response(headers: Metadata, body: bytes) -> Reply:
         return Reply(BY_HTTP_STATUS.get(status, Code.UNKNOWN), f"{line} without a gRPC status", (), metadata)
     code = BY_NUMBER.get(fields["grpc-status"], Code.UNKNOWN)
     try:
-        messages = list(_messages(body)) if code is Code.OK else []
+        messages = list(_split_messages(body)) if code is Code.OK else []
     except (EOFError, struct.error, zlib.error):
         return Reply(Code.INTERNAL, "a message is incomplete or has an unknown compression", (), metadata)
     return Reply(code, unquote(fields.get("grpc-message", "")), messages, metadata)
 
 
-def _messages(body: bytes) -> Iterator[bytes]:
+def _split_messages(body: bytes) -> Iterator[bytes]:
     end, room = 0, MAX_BODY
     while end < len(body):
         is_compressed, length = PREFIX.unpack_from(body, end)

@@ -56,7 +56,7 @@ class Streams(asyncio.Protocol):
         self._is_retired = False
 
     async def wait_until_ready(self) -> None:
-        """Raises NotConnected."""
+        """Waits for the HTTP/2 handshake. If it fails, closes the connection and raises NotConnected."""
         try:
             if why := await self._handshake:
                 raise NotConnected(why)
@@ -73,7 +73,7 @@ class Streams(asyncio.Protocol):
         )
 
     async def call(self, headers: Metadata, body: bytes) -> Reply:
-        """Raises NotProcessed and Lost."""
+        """Sends one call on a new stream, and returns its reply. Raises NotProcessed or Lost."""
         if not self.accepts_calls:
             raise NotProcessed
         number = self._h2.get_next_available_stream_id()
@@ -133,7 +133,7 @@ class Streams(asyncio.Protocol):
             self._handshake.set_result(why_failed)
 
     def _read_frames(self) -> None:
-        """Keeps GOAWAY from h2, which would then reject the answers that a stopping server still sends."""
+        """Passes complete frames to h2, except GOAWAY, after which h2 would reject the last answers."""
         while len(self._received) >= FRAME_HEADER:
             frame, length = Frame.parse_frame_header(memoryview(self._received[:FRAME_HEADER]))
             if not (self._handshake.done() or isinstance(frame, SettingsFrame)):
@@ -151,6 +151,7 @@ class Streams(asyncio.Protocol):
             self._end_handshake()
 
     def _drain(self, last_processed: int) -> None:
+        """Retires the connection after GOAWAY, and ends the calls that the server has not started."""
         self._is_retired = True
         for number, stream in self._streams.items():
             if number > last_processed:
@@ -169,13 +170,13 @@ class Streams(asyncio.Protocol):
                     stream.end(Lost(replies.TOO_LARGE))
             case events.StreamEnded():
                 try:
-                    stream.end(replies.of_response(stream.headers, bytes(stream.body)))
+                    stream.end(replies.reply_from_response(stream.headers, bytes(stream.body)))
                 except Lost as error:
                     stream.end(error)
             case events.StreamReset(error_code=ErrorCodes.REFUSED_STREAM):
                 stream.end(NotProcessed())
             case events.StreamReset():
-                stream.end(replies.of_reset(event.error_code))
+                stream.end(replies.reply_from_reset(event.error_code))
 
     def _send_body(self, number: int, stream: Stream) -> None:
         """Sends as much as the server's flow control allows."""

@@ -19,7 +19,7 @@ AS_APPLICATION = ("set", "queue", "register")  # a library's retries would falsi
 
 
 def why_not_compatible(name: str, kind: str) -> str:
-    """Why no client for this kind of target can run the workload called `name`; "" where one can."""
+    """Returns why no client of this kind of service can run the workload `name`, or "" if one can."""
     data = WORKLOADS.get(name).keeps
     if kind in CLIENTS and data in CLIENTS.get(kind).keeps:
         return ""
@@ -29,17 +29,17 @@ def why_not_compatible(name: str, kind: str) -> str:
 
 
 def needs_requests(kind: str) -> bool:
-    """Whether the client of this kind must be told which requests write and read."""
+    """Returns whether the client of this kind of service must be told which requests write and read."""
     return kind in CLIENTS and issubclass(CLIENTS.get(kind), DataRequests)
 
 
 def lacks_requests(service: Target) -> bool:
-    """If so, chaosboard never adds a workload by itself: it would send guessed writes to an application."""
+    """Returns whether the service needs data requests and has none. Writes to it would be guesses."""
     return needs_requests(service.kind) and not service.connection.requests
 
 
 def client_for(name: str, workload: Workload, kind: str, requests: Json | None = None) -> Client:
-    """The client that runs the workload on this kind of target; raises BadInput where there is none.
+    """Returns the client that runs the workload on this kind of service. Raises BadInput if none does.
 
     `requests` are those of the service's connection. The workload's options override them.
     """
@@ -57,8 +57,8 @@ def client_for(name: str, workload: Workload, kind: str, requests: Json | None =
     return client
 
 
-def open_for(name: str, workload: Workload, target: Target, prefix: str) -> Dataset:
-    """The workload's data on the target, under `prefix`; raises BadInput where no client can keep it."""
+def open_dataset(name: str, workload: Workload, target: Target, prefix: str) -> Dataset:
+    """Returns the workload's dataset under `prefix`. Raises BadInput if no client can keep it."""
     spec: DataSpec = workload.data_spec(prefix)
     client = client_for(name, workload, target.kind, target.connection.requests)
     extras.preload(client.libraries)
@@ -66,7 +66,7 @@ def open_for(name: str, workload: Workload, target: Target, prefix: str) -> Data
 
 
 def reached_by(workload: Workload, target: Target) -> Target:
-    """The service as the clients of the workload connect to it: at its entry address, unless they choose nodes.
+    """Returns the service as the workload's clients reach it: at its entry address, unless they choose nodes.
 
     Beside test clients that connect as the application, these clients are observers at the nodes.
     """

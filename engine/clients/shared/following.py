@@ -14,7 +14,7 @@ T = TypeVar("T")
 
 
 def looks_for_successor(number: int, use: DataSpec) -> bool:
-    """Every second client moves to a new leader by itself. The others stay until an operation fails.
+    """Returns whether this client moves to a new leader by itself. Every second one waits for a failure.
 
     Real clients do both, and a leader that is cut off from its peers then shows its lost writes and the failover.
     """
@@ -32,7 +32,10 @@ class Lookout(Generic[T]):
         self._due = time.monotonic() + LOOKOUT_INTERVAL
 
     def latest(self, since: float = 0.0) -> T | None:
-        """Never waits. None if the latest question failed, or was asked before `since` (monotonic seconds)."""
+        """Returns the latest answer without waiting, and asks again in the background when that is due.
+
+        It is None if the question failed, or was asked before `since` (monotonic seconds).
+        """
         if time.monotonic() >= self._due and (self._task is None or self._task.done()):
             self._task = asyncio.create_task(self._refresh())
         return self._answer if self._asked_at >= since else None
@@ -65,4 +68,5 @@ class Goals(Generic[T]):
         return self._goals[node][1]
 
     def reached(self, node: str) -> None:
+        """Forgets the node's goal once it is reached, so that the next `keep` sets a new one."""
         self._goals.pop(node, None)

@@ -44,15 +44,15 @@ class HttpDataset(Dataset):
     async def prepare(self) -> None:
         """Learns how the service says that a key does not exist, to tell that from errors later."""
         for node in self.target.nodes[:3]:
-            if await self._serves(node):
+            if await self._is_serving(node):
                 return
 
     async def serving(self) -> list[str]:
         nodes = self.target.nodes
-        serves = await asyncio.gather(*map(self._serves, nodes))
+        serves = await asyncio.gather(*map(self._is_serving, nodes))
         return [node.name for node, does in zip(nodes, serves, strict=True) if does]
 
-    async def _serves(self, node: Node) -> bool:
+    async def _is_serving(self, node: Node) -> bool:
         request = "list" if self.has_own_sets else "read"
         key = self.keys.key(next(iter(self.use.keys), "k0"))
         with suppress(Failed, TimeoutError):
@@ -67,7 +67,7 @@ class HttpDataset(Dataset):
         return False
 
     async def replica(self, node: str) -> Session:
-        """A follower applies writes in its leader's order. So once it shows a new marker, it has caught up."""
+        """Returns a session on the node's own copy, once it shows a new marker and so has caught up."""
         needed = "local_list" if self.has_own_sets else "local_read"
         if not getattr(self.requests, needed):
             raise Unsupported(f"the service has no request {needed}")
@@ -86,7 +86,7 @@ class HttpDataset(Dataset):
         return _Session(self, [Operations(own.node, local, self.keys)], Place(1, 0, "pinned"), last=True)
 
     def _can_update(self) -> bool:
-        """A service with sets of its own may have no requests for single keys."""
+        """Returns False for a service with its own sets, which may have no requests for single keys."""
         return not self.has_own_sets
 
     def _reads_each_key(self) -> bool:
@@ -104,7 +104,7 @@ class HttpDataset(Dataset):
             await for_each(keys if self.requests.uses("remove", "key") else keys[:1], node.remove)
 
     async def _remove_abandoned(self, operations: int) -> None:
-        """The elements of a set count up from 0, at most one for each operation."""
+        """Deletes every key that a dead run may have written. Elements count from 0, one per operation."""
         beside = range(FIRST_SIDE_VALUE, FIRST_SIDE_VALUE + min(operations, MAX_SIDE_VALUES))
         elements = [SET] if self.has_own_sets else [*range(operations), *beside]
         names = elements if self.use.what == "set" else ()
@@ -165,7 +165,7 @@ class _Session(Session):
         raise Failed(f"a service over HTTP has no {call.f}")
 
     async def _others_to_read(self, node: Operations) -> list[Operations]:
-        """Without a known leader, any node may lag. So a write counts as lost only if no node has it."""
+        """Returns the other nodes for the final read. Without a known leader, a write is lost only if none has it."""
         if not self.last or self.dataset.target.connection.leader or len(self.nodes) == 1:
             return []
         serving = await self.dataset.serving()
@@ -182,7 +182,7 @@ class _Session(Session):
         return answers[self.asked]
 
     def _awaits_merge(self, values: list[Any]) -> bool:
-        """An update that only some nodes have may still spread, or be dropped when these nodes rejoin."""
+        """Returns whether to wait for nodes that disagree on an update, which may still spread or be dropped."""
         if self.dataset.use.what != "set" or values.count(NEW_VALUE) in (0, len(values)):
             return False
         self._merge_ends = self._merge_ends or time.monotonic() + MERGE_TIMEOUT
@@ -202,7 +202,7 @@ class _Session(Session):
         return found
 
     async def _read_each(self, node: Operations, elements: set[int]) -> list[int]:
-        """The elements whose keys exist. After a timeout, the last read continues where it stopped."""
+        """Returns the elements whose keys exist. After a timeout, the last read continues where it stopped."""
         present = self._present if self.last else {}
 
         async def read(element: int) -> None:
@@ -219,7 +219,7 @@ class _Session(Session):
 
 
 async def _leader_among(nodes: Sequence[Operations]) -> Operations:
-    """Raises Failed unless one node claims the role in a later term than all others."""
+    """Returns the node that claims to lead in the latest term. Raises Failed for none or several."""
     terms = await asyncio.gather(*(_term_as_leader(each.node) for each in nodes))
     latest = max((term for term in terms if term is not None), default=None)
     if latest is None:

@@ -35,7 +35,7 @@ class Leadership:
     _succession: list[str] = field(default_factory=list)  # in the order in which they first led
 
     def likely(self, answers: Answers) -> str:
-        """The node that gets the writes. Of equal claims the first wins."""
+        """Records the claims, and returns the node with the strongest one. Of equal claims the first wins."""
         self._last |= {name: claim for name, claim in answers.items() if isinstance(claim, Claim)}
         claims = claimants(answers)
         if not claims:
@@ -48,7 +48,7 @@ class Leadership:
         return name
 
     def not_deposed(self, answers: Answers) -> str:
-        """As `likely`, unless another node shows that this one was replaced."""
+        """Returns the likely leader. Raises Failed if another node shows that it was or may be replaced."""
         name = self.likely(answers)
         claim = self._last[name]
         for other, last in self._last.items():
@@ -63,7 +63,7 @@ class Leadership:
         return name
 
     def certain(self, answers: Answers) -> str:
-        """The node for the final read: as `not_deposed`, and no other node has an equal claim."""
+        """Returns the leader for the final read. Raises Failed if it may be deposed or has an equal rival."""
         name = self.not_deposed(answers)
         claim = self._last[name]
         for other, rival in claimants(answers).items():
@@ -73,7 +73,7 @@ class Leadership:
 
 
 def claimants(answers: Answers) -> dict[str, Claim]:
-    """The nodes that say that they lead; of several addresses of one store, the first."""
+    """Returns the nodes that claim to be the leader. Of several addresses of one store, the first counts."""
     stores: dict[str, tuple[str, Claim]] = {}
     for name, claim in answers.items():
         if isinstance(claim, Claim) and claim.leads:
@@ -82,7 +82,7 @@ def claimants(answers: Answers) -> dict[str, Claim]:
 
 
 def successor(answers: Answers, name: str) -> str | None:
-    """The node that was promoted after `name`, while both say that they are the leader."""
+    """Returns the node that was promoted after `name`, if both still claim to be the leader."""
     claims = claimants(answers)
     if name not in claims:
         return None
@@ -95,5 +95,5 @@ def _strength(claim: Claim) -> tuple[int, bool]:
 
 
 def _beats(claim: Claim, silent: Claim) -> bool:
-    """Whether a node leads whatever the silent one last claimed."""
+    """Returns whether a claim to lead holds, whatever the silent node last claimed."""
     return claim.followed or claim.term > silent.term or (bool(claim.store) and claim.store == silent.store)

@@ -15,7 +15,7 @@ def name_for(use: DataSpec) -> str:
 
 
 def mark_for(name: str) -> str:
-    """The mark repeats the name, so that it does not hold for a copy or after a user has renamed the data."""
+    """Returns the mark of a run's table. It repeats the name, so it doesn't hold for a copy or a rename."""
     return f"Test data of chaosboard: {name}"
 
 

@@ -22,7 +22,7 @@ class HttpSession(Session, Generic[C]):
 
     @contextmanager
     def next_node(self) -> Iterator[C]:
-        """The node whose turn it is. Raises Failed or Unknown if it does not answer."""
+        """Yields the node whose turn it is, and moves on after an error. Raises Failed or Unknown."""
         number = self.place.next()
         self.asked = self.target.nodes[number].name
         ok = False

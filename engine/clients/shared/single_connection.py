@@ -25,7 +25,7 @@ class SingleConnection(Session, Generic[C]):
         self.node: Node | None = None  # at the other end
 
     async def connected(self) -> C:
-        """The connection to the node whose turn it is. Raises Failed."""
+        """Returns the connection to the node whose turn it is, and opens it if needed. Raises Failed."""
         node = self.target.nodes[self.place.at]
         self.asked = node.name
         if self.connection is not None and self.node is node and self.is_open(self.connection):
@@ -48,7 +48,7 @@ class SingleConnection(Session, Generic[C]):
 
     @abstractmethod
     async def is_ready(self, connection: C) -> bool:
-        """Waits until it is connected; False if that failed."""
+        """Waits until the connection is established, and returns False if that failed."""
 
     def is_open(self, connection: C) -> bool:
         return True

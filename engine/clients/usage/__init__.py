@@ -44,7 +44,9 @@ class Volatility(NamedTuple):
 
 
 def usage_of(service: Target, like: str = "", *, live: bool = True) -> Usage:
-    """`like` names an existing topic, stream, queue or index. Raises Refused if no workload can run.
+    """Returns how the application uses the store. Raises Refused if no workload can run.
+
+    `like` names an existing topic, stream, queue or index.
 
     It installs nothing. While the client library is missing, it asks no node.
     """
@@ -54,7 +56,7 @@ def usage_of(service: Target, like: str = "", *, live: bool = True) -> Usage:
         raise BadInput([Problem("like", why)])
     if (missing := extras.missing_extra(service.kind)) and not missing.is_installable:
         raise missing
-    reader, answers = _asked(service, like) if live else (reader, {})
+    reader, answers = _reader_with_answers(service, like) if live else (reader, {})
     volatile, why = reader.volatile(answers)
     usage = replace(reader.usage(answers), volatile=volatile, why_volatile=why)
     if reader.like and not reader.has_copied:
@@ -67,16 +69,19 @@ def usage_of(service: Target, like: str = "", *, live: bool = True) -> Usage:
 
 
 def volatility_of(service: Target, *, live: bool = True) -> Volatility:
-    """Data that could not be checked counts as volatile. A mistake in the options of a workload does not matter here."""
+    """Returns which failures would destroy the store's existing data. Unchecked data counts as volatile.
+
+    A mistake in the options of a workload does not matter here.
+    """
     reader, answers = _reader_of(service, ""), dict[str, Any]()
-    if type(reader) is Reader and not kinds.of(service.kind).durable:
+    if type(reader) is Reader and not kinds.facts_of(service.kind).durable:
         why = f"Can't check whether {service.name} keeps its data on disk: chaosboard does not know its software."
         return Volatility(Volatile.ANY_NODE, why, Volatile.ANY_NODE)
     if not live:
         reader.obstacle = NOT_ASKED
     elif type(reader).volatile is not Reader.volatile:
         try:
-            reader, answers = _asked(service, "")
+            reader, answers = _reader_with_answers(service, "")
         except EngineError as error:
             reader.obstacle = error.message
     return Volatility(*reader.volatile(answers), reader.without_files(answers))
@@ -88,7 +93,7 @@ def containers(service: Target) -> tuple[str, list[str]]:
     try:
         reader = _reader_of(service, "")
         noun, reader.like = reader.noun, ""
-        answers = _answers(reader) if noun else {}
+        answers = _collect_answers(reader) if noun else {}
     except EngineError:
         return noun, []
     return noun, sorted({name for answer in answers.values() for name in reader.names(answer)})
@@ -110,12 +115,12 @@ def _reader_of(service: Target, like: str) -> Reader[Any]:
 
 
 @host_snapshot.once
-def _asked(service: Target, like: str) -> tuple[Reader[Any], dict[str, Any]]:
+def _reader_with_answers(service: Target, like: str) -> tuple[Reader[Any], dict[str, Any]]:
     reader = _reader_of(service, like)
-    return reader, _answers(reader)
+    return reader, _collect_answers(reader)
 
 
-def _answers(reader: Reader[Any]) -> dict[str, Any]:
+def _collect_answers(reader: Reader[Any]) -> dict[str, Any]:
     service = reader.service
     if type(reader).read is Reader.read:
         return {}
@@ -134,6 +139,6 @@ def _refuse_unusable(service: Target, usage: Usage) -> None:
         client = build(REGISTRY.get(service.kind), options)
     except BadInput as error:
         raise Refused(f"{failure}: {str(error.problems[0]).rstrip('.')}.", URL_REMEDY) from None
-    use = DataSpec(kinds.of(service.kind).workload, "", read_from=usage.read_from)
+    use = DataSpec(kinds.facts_of(service.kind).workload, "", read_from=usage.read_from)
     if why := client.why_not_supported(use):
         raise Refused(f"{failure}: {why.rstrip('.')}.", URL_REMEDY)

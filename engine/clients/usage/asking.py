@@ -15,7 +15,7 @@ CLOSE_TIMEOUT = 0.3  # seconds
 
 
 def ask_nodes(reader: Reader[T]) -> dict[str, T]:
-    """The answers by node. Raises Refused if there is none, and a node has refused the connection's settings.
+    """Returns each node's answer. Raises Refused if none answers and one refused the connection's settings.
 
     It uses a thread: the caller may have an event loop, and a library may take long to give up.
     """
@@ -51,5 +51,5 @@ def refused_by(node: Node, why: str) -> Refused:
 
 
 def _text_of(error: Exception) -> str:
-    """Keeps a `Diagnosis`, which `str` would turn into plain text."""
+    """Returns the error's text. A `Diagnosis` is kept, which `str` would turn into plain text."""
     return error.args[0] if error.args and isinstance(error.args[0], str) else str(error)

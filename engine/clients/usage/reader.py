@@ -52,15 +52,15 @@ class Reader(Generic[T]):
         self.obstacle = ""  # a sentence that says why no node answered, if that is known
 
     async def read(self, node: Node) -> T:
-        """Raises Refused, Failed or WireError. Without this method, no node is asked."""
+        """Asks one node about its data. Raises Refused, Failed or WireError. Unless overridden, none is asked."""
         raise NotImplementedError
 
     def is_complete(self, answer: T) -> bool:
-        """An incomplete answer counts only if no node gave a complete one."""
+        """Returns whether an answer is complete. Incomplete ones count only if no node gave a complete one."""
         return True
 
     def usage(self, answers: Mapping[str, T]) -> Usage:
-        """`answers` are by the name of the node, and may be empty. Raises Refused or BadInput."""
+        """Returns the usage that the nodes' `answers` show, which may be none. Raises Refused or BadInput."""
         return Usage(
             words="the requests of the service" if self.service.connection.requests else "default options"
         )
@@ -85,11 +85,11 @@ class Reader(Generic[T]):
         return f"Can't check whether {self.service.name} {what}. {why}"
 
     def names(self, answer: T) -> Collection[str]:
-        """What `like` may name."""
+        """Returns the topics, streams, queues or indexes in a node's answer, which `like` may name."""
         return ()
 
     def read_from(self, usual: str = "leader") -> str:
-        """The URL's option of that name. Raises Refused."""
+        """Returns the URL's `read_from` option, or `usual`. Raises Refused for an unknown value."""
         value = self.url.get("read_from", usual)
         if value not in READ_FROM:
             raise Refused(f"read_from: {value} is not known.", f"Use {' or '.join(READ_FROM)}.")
@@ -123,6 +123,6 @@ def first(answers: Mapping[str, T]) -> T | None:
 
 
 def words_of(from_url: list[str], *others: str) -> str:
-    """What the URL asks for, then the other parts that are not empty."""
+    """Joins what the URL asks for, and the other parts that are not empty, into one phrase."""
     asked = f"{join(from_url)}, {FROM_URL}" if from_url else ""
     return ", and ".join(filter(None, (asked, *others)))

@@ -16,11 +16,11 @@ from engine.target import Node
 _REFERENCE_IN_TEXT = re.compile(r"\{((?:env|file|sealed):[^{}]+)\}")
 
 
-def revealed(document: object) -> Iterator[str]:
-    """The plain text of each secret that a service or an experiment holds or names."""
+def reveal_secrets(document: object) -> Iterator[str]:
+    """Yields the plain text of each secret that a service or an experiment holds or names."""
     if isinstance(document, Mapping | list | tuple):
         for part in document.values() if isinstance(document, Mapping) else document:
-            yield from revealed(part)
+            yield from reveal_secrets(part)
     elif isinstance(document, str):
         for stored in (document, *_REFERENCE_IN_TEXT.findall(document)):
             if stored.startswith(credentials.REFERENCES):

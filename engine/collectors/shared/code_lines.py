@@ -3,7 +3,7 @@
 import textwrap
 from collections.abc import Callable
 
-from engine.collectors.shared.log_lines import cleaned
+from engine.collectors.shared.log_lines import clean_text
 from engine.formats import stack_traces
 from engine.formats.json_object import Json
 from engine.host.code import sources
@@ -15,7 +15,7 @@ MAX_LINE = 200  # characters
 MAX_MASKED = 50_000  # characters; more are minified code
 
 
-def around(
+def read_code_around(
     trace: stack_traces.Trace | None, files: sources.Sources | None, mask: Callable[[str], str]
 ) -> Json:
     """Returns `code` for a row, with the number and the masked text of each line. Is empty if they can't be read."""
@@ -30,7 +30,8 @@ def around(
     if len(masked) != wide.count("\n") + 1:  # a secret had line breaks, so that the numbers are lost
         return {}
     shown = (
-        cleaned(line.rstrip()).replace("\n", " ") for line in masked[first - start : number + AROUND - start]
+        clean_text(line.rstrip()).replace("\n", " ")
+        for line in masked[first - start : number + AROUND - start]
     )
     dedented = textwrap.dedent("\n".join(shown).expandtabs(4)).rstrip().split("\n")
     return {

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
 from engine.collectors import Entry, NodeRecording
-from engine.faults import FaultTrait, named
+from engine.faults import FaultTrait, find_fault_class
 from engine.formats.json_object import Json
 
 UNKNOWN: Json = {"status": None, "signal": None, "out_of_memory": None, "worker": False}
@@ -14,6 +14,7 @@ MAX_DELAY = 3.0  # seconds by which a poll may see an exit late
 
 
 def rows(recording: NodeRecording) -> list[Json]:
+    """Returns a row for each exit of a node or worker: when and how, its return, and if a fault caused it."""
     lives = [entry for entry in recording.entries if "life" in entry.data]
     by_life: dict[str, Json] = {}
     for at, data in recording.entries:
@@ -22,7 +23,7 @@ def rows(recording: NodeRecording) -> list[Json]:
             by_life[data["exit"]] = merge(
                 by_life.get(data["exit"], {}), {**data, "at": at, "started": started}
             )
-    exits = [{**UNKNOWN, **turn, **by_life.pop(id, {})} for id, turn in _turns(lives)]
+    exits = [{**UNKNOWN, **turn, **by_life.pop(id, {})} for id, turn in _ended_lives(lives)]
     exits += [
         {**end, "back_at": None if end["worker"] else _next_life(lives, end)} for end in by_life.values()
     ]
@@ -31,14 +32,14 @@ def rows(recording: NodeRecording) -> list[Json]:
         starts = (end["back_at"], following.get("started"), following["at"])
         end["back_at"] = min(start for start in starts if start is not None)
     for fault in recording.own_faults:
-        for end in _caused_by(fault, exits):
+        for end in _exits_caused_by(fault, exits):
             end["caused"] = True
     return [
         {
             "at": end["at"],
             "back_at": None if end["back_at"] is None else max(end["at"], round(end["back_at"], 6)),
             **{key: end[key] for key in UNKNOWN},
-            "how": how(end),
+            "how": describe_exit(end),
             "caused": "caused" in end,
         }
         for end in exits
@@ -47,14 +48,14 @@ def rows(recording: NodeRecording) -> list[Json]:
 
 
 def merge(first: Json, second: Json) -> Json:
-    """Two reports of one exit as one. Docker reports a signal as a status, so a known signal replaces the status."""
+    """Merges two reports of one exit. Docker reports a signal as a status, so a known signal replaces it."""
     merged = second | {key: value for key, value in first.items() if value is not None}
     merged["out_of_memory"] = second["out_of_memory"] or merged["out_of_memory"]
     return merged | {"status": None} if merged["signal"] else merged
 
 
-def how(end: Json) -> str:
-    """Completes a sentence that begins with the name of the node."""
+def describe_exit(end: Json) -> str:
+    """Returns how a process ended, as the rest of a sentence that begins with the node's name."""
     if end["out_of_memory"]:
         return "ran out of memory"
     if end["signal"]:
@@ -62,8 +63,8 @@ def how(end: Json) -> str:
     return "ended" if end["status"] is None else f"exited with status {end['status']}"
 
 
-def _turns(lives: Sequence[Entry]) -> Iterator[tuple[str, Json]]:
-    """The id and the times of each life whose end a poll saw."""
+def _ended_lives(lives: Sequence[Entry]) -> Iterator[tuple[str, Json]]:
+    """Yields the id, the end and the time of return of each process whose end a poll saw."""
     for i, (before, after) in enumerate(pairwise(lives), 1):
         back = next((entry for entry in lives[i : i + 2] if entry.data["life"]), None)
         # A process that only closed its port for a while comes back with the same life.
@@ -74,14 +75,14 @@ def _turns(lives: Sequence[Entry]) -> Iterator[tuple[str, Json]]:
 
 
 def _next_life(lives: Sequence[Entry], end: Json) -> float | None:
-    """When the node ran again after an exit that no poll saw. The last life counts even if it began earlier."""
+    """Returns when the node ran again after an exit that no poll saw. The last life counts even if earlier."""
     others = [entry for entry in lives if entry.data["life"] not in ("", end["exit"])]
     return next((entry.at for entry in others if entry.at >= end["at"] or entry is lives[-1]), None)
 
 
-def _caused_by(fault: Json, exits: Sequence[Json]) -> Iterator[Json]:
-    """A successor that fails by itself while the fault lasts is not among them."""
-    traits, until = named(fault["name"]).traits, fault.get("healed_at") or math.inf
+def _exits_caused_by(fault: Json, exits: Sequence[Json]) -> Iterator[Json]:
+    """Yields the exits that the fault caused, but not that of a successor that fails by itself."""
+    traits, until = find_fault_class(fault["name"]).traits, fault.get("healed_at") or math.inf
     is_due = FaultTrait.ENDS_NODE in traits
     for end in exits:
         if not fault["injected_at"] <= end["at"] <= until + (MAX_DELAY if is_due else 0):

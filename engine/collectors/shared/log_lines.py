@@ -33,8 +33,8 @@ _PID = re.compile(r"(?:[(\[]|\b(?i:pid)\"?[=: ] ?| #)(\d{1,7})(?=[)\],\s}])")
 _STACK_FIELD = re.compile("stack|trace|exc|err|throw|cause", re.IGNORECASE)
 
 
-def cleaned(text: str) -> str:
-    """Without colors and control characters. Bytes that are not UTF-8 are read as Windows-1252."""
+def clean_text(text: str) -> str:
+    """Removes colors and control characters. Bytes that are not UTF-8 are read as Windows-1252."""
     text = _ESCAPE.sub("", text.replace("\0", "")).replace("\r\n", "\n").replace("\r", "\n")
     return _CONTROL.sub(_replacement, text)
 
@@ -45,7 +45,7 @@ def _replacement(character: re.Match[str]) -> str:
 
 
 def level_of(line: str) -> str:
-    """error, warning or info: the level that the line states, or else the one that its words suggest."""
+    """Returns error, warning or info: the level that the line states, or else what its words suggest."""
     if stated := _STATED.search(line, 0, 120):
         word = (stated[1] or stated[2]).upper()
         if word in _ERROR.split("|"):
@@ -62,27 +62,27 @@ def level_of(line: str) -> str:
 
 
 def pids_in(message: str) -> set[int]:
-    """The writers that a message names, as in `[412]` or `pid=412`. A heading and its traceback may have one each."""
+    """Returns the pids that a message names in its first two lines, as in `[412]` or `pid=412`."""
     found = (_PID.search(line, 0, 80) for line in message.split("\n", 2)[:2])
     return {int(match[1]) for match in found if match}
 
 
 def may_alarm(text: str) -> bool:
-    """A fast test of many lines at once for signs of an error."""
+    """Returns whether any of many lines has a sign of an error. It is a fast, rough test."""
     return any(map(text.lower().__contains__, _ALARMS))
 
 
-def unfolded(line: str) -> tuple[str, str] | None:
-    """A JSON line as text with its stacks below it, and the part by which it is grouped. None for other lines."""
+def unfold_json_line(line: str) -> tuple[str, str] | None:
+    """Returns a JSON log line as text with its stacks, and the part to group it by. None for other lines."""
     try:
         fields = json.loads(line)
-        message = _take(fields, "msg", "message", "event", "@m", "log").rstrip()
-        stacks = _take_stacks(fields) if "\\n" in line or '"frames"' in line else []
+        message = _pop_first_field(fields, "msg", "message", "event", "@m", "log").rstrip()
+        stacks = _pop_stacks(fields) if "\\n" in line or '"frames"' in line else []
     except (ValueError, RecursionError, LookupError, TypeError):
         return None
-    level = _take(fields, "level_name", "levelname", "level", "severity", "log.level", "@l")
+    level = _pop_first_field(fields, "level_name", "levelname", "level", "severity", "log.level", "@l")
     if not level and "ctx" in fields:  # MongoDB
-        level = _LETTERED_LEVELS.get(_take(fields, "s"), "INFO")
+        level = _LETTERED_LEVELS.get(_pop_first_field(fields, "s"), "INFO")
     first, *more = message.split("\n")
     head = f"{_NUMBERED_LEVELS.get(level, level.upper())} {first}".strip()
     rest = json.dumps(fields, ensure_ascii=False) if fields else ""
@@ -93,33 +93,33 @@ def unfolded(line: str) -> tuple[str, str] | None:
     ]
     gist = " ".join(filter(None, [head, *(details if first else [rest])]))
     text = "\n".join([f"{head} {rest}".strip(), *more, *stacks])
-    return (cleaned(text), cleaned(gist)) if "\\" in line else (text, gist)
+    return (clean_text(text), clean_text(gist)) if "\\" in line else (text, gist)
 
 
-def _take(fields: dict[str, Any], *names: str) -> str:
+def _pop_first_field(fields: dict[str, Any], *names: str) -> str:
     for name in names:
         if isinstance(fields.get(name), str | int):
             return str(fields.pop(name))
     return ""
 
 
-def _take_stacks(fields: dict[str, Any]) -> list[str]:
+def _pop_stacks(fields: dict[str, Any]) -> list[str]:
     stacks = []
     for name, value in list(fields.items()):
         if not _STACK_FIELD.search(name):
             continue
         if isinstance(value, dict):
-            stacks += _take_stacks(value)
+            stacks += _pop_stacks(value)
         elif isinstance(value, str) and "\n" in value:
             stacks.append(fields.pop(name).rstrip())
         elif isinstance(value, list) and value and isinstance(value[0], dict) and "frames" in value[0]:
             chain = "\n\nDuring handling of the above exception, another exception occurred:\n\n"
-            stacks.append(chain.join(map(_traceback, reversed(fields.pop(name)))))
+            stacks.append(chain.join(map(_format_traceback, reversed(fields.pop(name)))))
     return stacks
 
 
-def _traceback(error: dict[str, Any]) -> str:
-    """One exception of structlog's `dict_tracebacks`, as Python prints it."""
+def _format_traceback(error: dict[str, Any]) -> str:
+    """Formats one exception of structlog's `dict_tracebacks` as Python prints it."""
     frames = [f'  File "{f["filename"]}", line {f["lineno"]}, in {f["name"]}' for f in error["frames"]]
     last = f"{error['exc_type']}: {error['exc_value']}"
     return "\n".join(["Traceback (most recent call last):", *frames, last])

@@ -44,30 +44,32 @@ class Patterns:
         self._variants: Counter[int] = Counter()
         self._value_at: dict[int, set[int]] = {}  # by the number of words, the positions of values
 
-    def of(self, message: Message, faults: int) -> Pattern | None:
-        """None if the limit is reached. `faults` is the number of faults that have begun."""
+    def pattern_for(self, message: Message, faults: int) -> Pattern | None:
+        """Returns the message's pattern, or None at the limit of patterns. `faults` is how many have begun."""
         if message.is_trace:
-            return self._find(message, _bounded(message.gist, 1), faults)
+            return self._find_or_add_pattern(message, _limit_size(message.gist, 1), faults)
         gist = message.gist[:MAX_LINE]
         status = STATUS.search(gist)
         key = hash((_ID.sub("0", gist).encode().translate(_DIGITS), status and status[1]))
-        if (pattern := self._recent.get(key)) is None and (pattern := self._find(message, gist, faults)):
+        if (pattern := self._recent.get(key)) is None and (
+            pattern := self._find_or_add_pattern(message, gist, faults)
+        ):
             if len(self._recent) >= MAX_REMEMBERED:
                 self._recent.clear()
             self._recent[key] = pattern
         return pattern
 
     def example(self, text: str) -> str:
-        """Masks more than is kept, so that no cut leaves half a secret."""
-        return _bounded(self._mask(_bounded(text, 4)), 1)
+        """Returns the text masked and shortened. It masks more than it keeps, so no cut leaves half a secret."""
+        return _limit_size(self._mask(_limit_size(text, 4)), 1)
 
-    def _find(self, message: Message, gist: str, faults: int) -> Pattern | None:
+    def _find_or_add_pattern(self, message: Message, gist: str, faults: int) -> Pattern | None:
         shape = _trace_shape(gist) if message.is_trace else _shape(gist)
         if known := self._by_shape.get(hash(shape)):
             return known
         level, words = "error" if message.is_trace else level_of(gist), shape.split(" ")
         for position in self._value_at.get(len(words), ()):
-            if known := self._by_shape.get(hash((level, _without(words, position)))):
+            if known := self._by_shape.get(hash((level, _with_wildcard_at(words, position)))):
                 return known
         quota = faults, "trace" if message.is_trace else level
         if self._admitted[quota] >= MAX_PATTERNS or len(self._by_shape) >= MAX_REMEMBERED:
@@ -78,8 +80,8 @@ class Patterns:
         key, masked = hash(shape), self.example(message.gist)
         is_new = bool(faults) and key not in self._usual
         text = _title(masked) if message.is_trace else _shape(masked)
-        if not message.is_trace and (varying := self._varying(level, words)) is not None:
-            key = hash((level, _without(words, varying)))
+        if not message.is_trace and (varying := self._find_varying_word(level, words)) is not None:
+            key = hash((level, _with_wildcard_at(words, varying)))
             text = " ".join(ANY if word == words[varying] else word for word in text.split(" "))
         if message.is_trace or len(text) > MAX_PATTERN:
             whole = _trace_shape(masked) if message.is_trace else text
@@ -87,22 +89,22 @@ class Patterns:
         self._by_shape[key] = self._by_text.setdefault(text, Pattern(text, level, is_new))
         return self._by_shape[key]
 
-    def _varying(self, level: str, words: list[str]) -> int | None:
-        """The position of a word that has turned out to be a value, such as the name of a user."""
+    def _find_varying_word(self, level: str, words: list[str]) -> int | None:
+        """Returns the position of a word that has turned out to be a value, such as a user's name."""
         for position in range(len(words) if 3 <= len(words) <= 40 else 0):
-            self._variants[key := hash((level, _without(words, position)))] += 1
+            self._variants[key := hash((level, _with_wildcard_at(words, position)))] += 1
             if self._variants[key] >= MIN_VARIANTS:
                 self._value_at.setdefault(len(words), set()).add(position)
                 return position
         return None
 
 
-def _without(words: list[str], position: int) -> str:
+def _with_wildcard_at(words: list[str], position: int) -> str:
     return " ".join([*words[:position], ANY, *words[position + 1 :]])
 
 
 def _shape(text: str) -> str:
-    """The text without numbers, times and ids. An HTTP status stays."""
+    """Returns the text with numbers, times and ids replaced by a wildcard. An HTTP status stays."""
     status = STATUS.search(text)
     parts = [text[: status.start(1)], text[status.end(1) :]] if status else [text]
     shapes = [_VALUES.sub(ANY, _VALUE.sub(ANY, part)) for part in parts]
@@ -110,7 +112,7 @@ def _shape(text: str) -> str:
 
 
 def _trace_shape(text: str) -> str:
-    """The frames with their line numbers, and the first words of the other lines: the rest may quote any value."""
+    """Reduces a traceback to its frames and the first words of other lines, whose rest may quote values."""
     shapes = []
     for line in text.split("\n"):
         if place := _PLACE.search(line):
@@ -127,7 +129,7 @@ def _title(text: str) -> str:
     return _shape(trace.error if trace and trace.error else text.partition("\n")[0])
 
 
-def _bounded(text: str, factor: int) -> str:
+def _limit_size(text: str, factor: int) -> str:
     """Cuts long lines, and leaves out the middle of a long text. `factor` multiplies the limits."""
     width, half = factor * MAX_LINE, factor * MAX_TEXT // 2 - 3
     if len(text) <= width:

@@ -34,7 +34,7 @@ class Prefixes:
     def __init__(self) -> None:
         self._learned: deque[re.Pattern[str]] = deque(maxlen=MAX_LEARNED)
 
-    def of(self, line: str) -> str:
+    def find_prefix(self, line: str) -> str:
         for pattern in (*self._learned, _COMMON):
             if prefix := pattern.match(line):
                 return prefix[0]
@@ -48,7 +48,7 @@ class Prefixes:
         if not frame or frame.start() > MAX_PREFIX:
             return False
         prefix, headings = line[: frame.start()], list(earlier)
-        if not prefix.removeprefix(self.of(line)).strip(" \t|"):
+        if not prefix.removeprefix(self.find_prefix(line)).strip(" \t|"):
             return False
         for pattern in map(_format_of, (prefix, prefix.removesuffix(_GROUP_MARGIN))):
             if any(pattern.match(each) and not pattern.fullmatch(each) for each in headings):
@@ -58,12 +58,12 @@ class Prefixes:
 
 
 def writer(prefix: str) -> str:
-    """What all lines of one thread or process have in common."""
+    """Returns the prefix without its time, which is the same for all lines of one thread or process."""
     return _CLOCK.sub("", prefix).rstrip()
 
 
 def _format_of(prefix: str) -> re.Pattern[str]:
-    """Words with digits may vary. The space at the end is exact, because indentation follows it."""
+    """Returns a pattern for such prefixes. Words with digits may vary, but not the space before the indentation."""
     visible = prefix.rstrip()
     varying = {"value": r"\w++", "padding": " ++"}
     parts = (varying.get(part.lastgroup or "") or re.escape(part[0]) for part in _PART.finditer(visible))

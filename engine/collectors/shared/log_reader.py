@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import NamedTuple
 
-from engine.collectors.shared.log_lines import LEVELS, cleaned, level_of, unfolded
+from engine.collectors.shared.log_lines import LEVELS, clean_text, level_of, unfold_json_line
 from engine.collectors.shared.log_prefixes import Prefixes, writer
 
 MAX_RAW_LINE = 65536  # characters; a JSON line may hold a whole stack
@@ -77,7 +77,7 @@ class LogReader:
         self._is_cut = self._is_in_key = False
 
     def feed(self, text: str, at: int) -> Iterator[Message]:
-        """Yields the messages that are known to be complete."""
+        """Adds text that was read at `at`, and yields the messages that are known to be complete."""
         if self._is_cut:
             _, ended, text = text.partition("\n")
             self._is_cut = not ended
@@ -86,23 +86,23 @@ class LogReader:
         text, self._rest = text[:end], text[end:]
         if len(self._rest) > MAX_RAW_LINE:
             text, self._rest, self._is_cut = f"{text}{self._rest[:MAX_RAW_LINE]}\n", "", True
-        for line in cleaned(text).split("\n")[:-1]:
+        for line in clean_text(text).split("\n")[:-1]:
             self._learn_prefix(line.rstrip())
-            self._add(line.rstrip(), at)
-        yield from self.settled(0)
+            self._add_line(line.rstrip(), at)
+        yield from self.take_messages(0)
         if len(self._lines) > MAX_LINES:
             self._lines[MAX_LINES // 2 : -MAX_LINES // 2] = [_Line("i", "  …", "  …", at)]
 
     def skip(self) -> Iterator[Message]:
         """Tells the reader that text was left out, so that the next text begins within a line."""
         self._rest, self._is_cut = "", True
-        return self.settled(self._at + 1)
+        return self.take_messages(self._at + 1)
 
     def finish(self) -> Iterator[Message]:
         yield from self.feed("\n", self._at)
-        yield from self.settled(self._at + 1)
+        yield from self.take_messages(self._at + 1)
 
-    def settled(self, before: int) -> Iterator[Message]:
+    def take_messages(self, before: int) -> Iterator[Message]:
         """Yields the complete messages, and those that have not grown since `before`."""
         lines, done = self._lines, 0
         unfinished = set(self._unfinished.values())
@@ -114,15 +114,17 @@ class LogReader:
                 break
             done = end
             if match["lead"] and level_of(lines[start].text) == "info":
-                yield _message(lines[start : start + 1])
+                yield _join_into_message(lines[start : start + 1])
                 start = match.start("trace")
             if match["trace"]:
                 first, *others = lines[start:end]
                 foreign = "sj" if "T" in match[0] else ""  # other threads log between Python's lines
-                yield _message([first, *(line for line in others if line.kind not in foreign)], is_trace=True)
-                yield from (_message([line]) for line in others if line.kind in foreign)
+                yield _join_into_message(
+                    [first, *(line for line in others if line.kind not in foreign)], is_trace=True
+                )
+                yield from (_join_into_message([line]) for line in others if line.kind in foreign)
             elif match[0] != "b":
-                yield _message(lines[start:end])
+                yield _join_into_message(lines[start:end])
         del lines[:done]
         self._unfinished = {name: line for name, line in self._unfinished.items() if line in lines}
 
@@ -132,18 +134,19 @@ class LogReader:
             self._lines, latest = self._lines[:-INTERLEAVED], self._lines[-INTERLEAVED:]
             self._unfinished.clear()
             for line in latest:
-                self._add(line.text, line.at)
+                self._add_line(line.text, line.at)
 
     def _position(self, prefix: str) -> int:
-        """A line goes right below the unfinished traceback of its writer, or else to the end."""
+        """Returns where a new line goes: right below its writer's unfinished traceback, or else at the end."""
         if prefix and self._unfinished and (above := self._unfinished.pop(writer(prefix), None)):
             for distance, line in enumerate(islice(reversed(self._lines), INTERLEAVED)):
                 if line is above:
                     return len(self._lines) - distance
         return len(self._lines)
 
-    def _add(self, text: str, at: int) -> None:
-        prefix = self._prefixes.of(text)
+    def _add_line(self, text: str, at: int) -> None:
+        """Classifies a line by its kind and inserts it. The body of a private key is dropped."""
+        prefix = self._prefixes.find_prefix(text)
         body = text.removeprefix(prefix)
         if self._is_in_key and _KEY_BODY.fullmatch(body):  # the masker would not know one such line as secret
             return
@@ -176,9 +179,9 @@ class LogReader:
             self._unfinished.clear()
 
 
-def _message(lines: list[_Line], *, is_trace: bool = False) -> Message:
+def _join_into_message(lines: list[_Line], *, is_trace: bool = False) -> Message:
     first = lines[0]
-    if first.kind == "j" and (parts := unfolded(first.body)):
+    if first.kind == "j" and (parts := unfold_json_line(first.body)):
         text, gist = parts
         _, has_more, more = text.partition("\n")
         return Message(text, gist + has_more + more, first.at, bool(has_more))

@@ -6,9 +6,9 @@ from collections.abc import Callable
 from dataclasses import asdict
 
 from engine import drivers
-from engine.collectors.records.known_secrets import NodeSecrets, revealed
+from engine.collectors.records.known_secrets import NodeSecrets, reveal_secrets
 from engine.collectors.shared import exit_rows
-from engine.collectors.shared.log_lines import cleaned
+from engine.collectors.shared.log_lines import clean_text
 from engine.collectors.shared.log_patterns import Patterns
 from engine.collectors.shared.log_reader import LogReader
 from engine.drivers.local import exit_watch
@@ -18,7 +18,7 @@ from engine.host.exits import exit_monitor
 from engine.runtime.clock import NS, now_ns
 from engine.target import Node, Target
 
-__all__ = ["NodeSecrets", "Postmortem", "revealed"]
+__all__ = ["NodeSecrets", "Postmortem", "reveal_secrets"]
 
 RESTART = 10.0  # seconds after an exit in which a supervisor may start the node again
 MAX_MESSAGES, MAX_SOURCES = 20, 3  # of one log, and logs of one node; a traceback is one message
@@ -46,7 +46,7 @@ class Postmortem:
 
     @property
     def has_just_ended(self) -> bool:
-        """Whether a poll is due, to take an exit or to find the next process."""
+        """Returns whether the node ended lately, so that a poll is due for its exit or its next process."""
         is_recent = self._was_running or 0 < time.time() - self.exit.get("at", 0) < RESTART
         return is_recent and not self._exits.lineage.main
 
@@ -67,7 +67,7 @@ class Postmortem:
             facts = {key: self._end[key] for key in ("status", "signal", "out_of_memory")}
             self.exit = {
                 **facts,
-                "how": exit_rows.how(self._end),
+                "how": exit_rows.describe_exit(self._end),
                 "at": time.time() - (now_ns() - end["at"]) / NS,
             }
         self._was_running = bool(pid := self._exits.lineage.main)
@@ -89,11 +89,13 @@ class Postmortem:
         rows = []
         for source, reader in list(readers.items())[:MAX_SOURCES]:
             texts[source].extend(message.text for message in reader.finish())
-            rows.append({"source": mask(cleaned(source)), "text": mask(cleaned("\n".join(texts[source])))})
-        return rows or [{"missing": mask(cleaned(self._logs.missing)) or "The log has no lines."}]
+            rows.append(
+                {"source": mask(clean_text(source)), "text": mask(clean_text("\n".join(texts[source])))}
+            )
+        return rows or [{"missing": mask(clean_text(self._logs.missing)) or "The log has no lines."}]
 
     def forget_logs(self) -> None:
-        """Call it when the node is back, since its new process may write elsewhere."""
+        """Closes the node's logs. Call it when the node is back, since its new process may write elsewhere."""
         if self._logs:
             self._logs.close()
             self._logs = None

@@ -19,7 +19,10 @@ PIDFD_SEND_SIGNAL = 424  # some builds of Python lack the function for this syst
 def main(
     pid: int, inner_pid: int, user: int, group: int, folder: int, process: int, timeout: int, limit: int
 ) -> None:
-    """`folder` is a descriptor of the JVM's /tmp. `process` is its pidfd, or -1 if it must get no signal."""
+    """Prints the threads of a JVM through its attach socket, as the JVM's user.
+
+    `folder` is a descriptor of the JVM's /tmp. `process` is its pidfd, or -1 if it must get no signal.
+    """
     signal.signal(signal.SIGALRM, lambda *_: sys.exit(NO_ANSWER))
     signal.alarm(timeout)
     os.fchdir(folder)
@@ -52,7 +55,7 @@ def main(
 
 
 def _virtual_threads(pid: int, address: str, limit: int) -> bytes:
-    """Only a dump to a file has them. Before Java 21 the command is unknown, and no file appears."""
+    """Returns the JVM's virtual threads, which only a dump to a file has, or nothing before Java 21."""
     name = f".chaosboard-threads-{os.urandom(8).hex()}"
     try:
         _jcmd(pid, address, f"Thread.dump_to_file /tmp/{name}", limit)
@@ -66,7 +69,10 @@ def _virtual_threads(pid: int, address: str, limit: int) -> bytes:
 
 
 def _jcmd(pid: int, address: str, command: str, limit: int) -> bytes | None:
-    """Returns None while the JVM does not listen. A link is not followed, since it could lead out of a container."""
+    """Sends a command to the JVM's attach socket and returns the output, or None while it doesn't listen.
+
+    A link is not followed, since it could lead out of a container.
+    """
     with socket.socket(socket.AF_UNIX) as connection:
         try:
             file = os.open(address, os.O_PATH | os.O_NOFOLLOW)

@@ -33,7 +33,7 @@ class Stacks(Collector):
     _extra_time: ClassVar[float] = FIRST_COMPARISON
 
     def poll(self, watched: WatchedNode) -> None:
-        if "watch" not in watched.memory and _is_wanted(watched):
+        if "watch" not in watched.memory and _should_sample(watched):
             if watched.target.depends_on and not watched.memory:  # they tell a stock server, under any fault
                 watched.memory["programs"] = programs_of(watched.node, watched.check_access)
             if watched.waits_on or _is_worker(watched):
@@ -55,15 +55,15 @@ class Stacks(Collector):
         return [{**entry.data, "at": entry.at} for entry in recording.entries]
 
 
-def _is_wanted(watched: WatchedNode) -> bool:
-    """A TCP service that calls no other one is most likely a store."""
+def _should_sample(watched: WatchedNode) -> bool:
+    """Returns whether to read this node's stacks. A TCP service that calls no other is most likely a store."""
     service = watched.target
     is_application = service.kind in APPLICATIONS and (service.kind != "tcp" or bool(service.depends_on))
     return is_application and service.logs is not False and watched.node in service.nodes[:MAX_NODES]
 
 
 def _is_worker(watched: WatchedNode) -> bool:
-    """A worker's only call may begin to hang before the fault is known here, so it is prepared for the whole run."""
+    """Returns whether the node is a worker with dependencies, whose only call may hang before a fault is known."""
     return watched.target.kind == WORKER and bool(watched.target.depends_on)
 
 
@@ -79,7 +79,7 @@ class _Watch:
         self._wanted_by: dict[str, list[Sample]] = {}  # by fault, the list that gets the pending sample
 
     def poll(self) -> None:
-        self._collect(0.0)
+        self._collect_sample(0.0)
         now, due = time.monotonic(), {}
         for fault in self._watched.waits_on:
             if len(self._hangs) < MAX_FAULTS:
@@ -92,17 +92,23 @@ class _Watch:
                 del self._hangs[fault]
             elif self._watched.faults or hang.ended is None:
                 hang.ended = now
-            elif _is_due(AFTER, hang.after, now - hang.ended) and hang.waiting():
+            elif _is_due(AFTER, hang.after, now - hang.ended) and hang.waiting_stacks():
                 due[fault] = hang.after
-        if self._watched.waits_on or _is_worker(self._watched) or any(map(_is_open, self._hangs.values())):
+        if (
+            self._watched.waits_on
+            or _is_worker(self._watched)
+            or any(map(_needs_more_samples, self._hangs.values()))
+        ):
             self._sampler.prepare(self._watched.node, self._watched.check_access)
-        self._start(due)
+        self._start_sample(due)
 
     def finish(self, deadline: float) -> None:
-        self._collect(self._extended(deadline))
-        if time.monotonic() < self._extended(deadline):
-            self._start({fault: hang.after for fault, hang in self._hangs.items() if hang.waiting()})
-            self._collect(self._extended(deadline))
+        self._collect_sample(self._extend_deadline(deadline))
+        if time.monotonic() < self._extend_deadline(deadline):
+            self._start_sample(
+                {fault: hang.after for fault, hang in self._hangs.items() if hang.waiting_stacks()}
+            )
+            self._collect_sample(self._extend_deadline(deadline))
         watched = self._watched
         for fault, hang in self._hangs.items():
             rows = hang.rows()[:MAX_ROWS]
@@ -111,7 +117,7 @@ class _Watch:
             for at, row in rows:
                 masked = {key: watched.mask(row[key])[:MAX_TEXT] for key in ("text", "root")}
                 trace = stack_traces.read_stack(row["text"], row["root"], row["own"]) if row["new"] else None
-                code = code_lines.around(trace, self._sampler.sources, watched.mask)
+                code = code_lines.read_code_around(trace, self._sampler.sources, watched.mask)
                 watched.record(
                     {**common, **row, **masked, **code, "own": [*map(watched.mask, row["own"])]}, at=at
                 )
@@ -123,12 +129,12 @@ class _Watch:
                     {**common, **native, "missing": missing, "why": watched.mask(why)}, at=hang.during[-1].at
                 )
 
-    def _extended(self, deadline: float) -> float:
-        """Without a comparison, no stack counts as caused by the fault, and a finding gets no line of code."""
+    def _extend_deadline(self, deadline: float) -> float:
+        """Extends the deadline while a hang lacks a sample after its rollback, without which no stack is blamed."""
         is_needed = any(hang.lacks_comparison for hang in self._hangs.values())
         return deadline + FIRST_COMPARISON if is_needed else deadline
 
-    def _start(self, wanted_by: dict[str, list[Sample]]) -> None:
+    def _start_sample(self, wanted_by: dict[str, list[Sample]]) -> None:
         if wanted_by and not self._pending:
             self._pending, self._wanted_by = Future(), wanted_by
             threading.Thread(target=self._sample, args=[self._pending], name="stacks", daemon=True).start()
@@ -143,8 +149,8 @@ class _Watch:
         except Exception as error:  # the collector's own thread reports it
             result.set_exception(error)
 
-    def _collect(self, deadline: float) -> None:
-        """Drops a sample during which the fault ended, or the next one began."""
+    def _collect_sample(self, deadline: float) -> None:
+        """Waits for the pending sample and files it, unless its fault ended or the next one began meanwhile."""
         if self._pending and wait([self._pending], max(0.0, deadline - time.monotonic())).done:
             sample, self._pending = self._pending.result(), None
             for fault, samples in self._wanted_by.items():
@@ -153,8 +159,8 @@ class _Watch:
                     samples.append(sample)
 
 
-def _is_open(hang: Hang) -> bool:
-    return len(hang.after) < len(AFTER) and bool(hang.waiting())
+def _needs_more_samples(hang: Hang) -> bool:
+    return len(hang.after) < len(AFTER) and bool(hang.waiting_stacks())
 
 
 def _is_due(times: tuple[float, ...], samples: list[Sample], elapsed: float) -> bool:

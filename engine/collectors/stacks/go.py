@@ -13,7 +13,7 @@ _FRAME = re.compile(r"^(\S+)\([^()]*\)\n\t(.+:\d+)", re.MULTILINE)
 
 
 def threads(pid: int, node: Node) -> list[Thread]:
-    dump = _fetch(*node.own_endpoint) if node.kind == "http" and _has_pprof(pid) else ""
+    dump = _fetch_goroutines(*node.own_endpoint) if node.kind == "http" and _has_pprof(pid) else ""
     if not dump.startswith("goroutine "):
         raise Refused(
             "Go exposes its stacks only through pprof.", "Serve net/http/pprof on the service's HTTP port."
@@ -26,7 +26,7 @@ def threads(pid: int, node: Node) -> list[Thread]:
 
 
 def _has_pprof(pid: int) -> bool:
-    """Other programs get no request, which a catch-all route would take for a user's."""
+    """Returns whether the program includes pprof. Others get no request, which they might take for a user's."""
     with open(f"/proc/{pid}/exe", "rb") as program:
         tail = b""
         while chunk := program.read(2**20):
@@ -36,7 +36,7 @@ def _has_pprof(pid: int) -> bool:
     return False
 
 
-def _fetch(host: str, port: int) -> str:
+def _fetch_goroutines(host: str, port: int) -> str:
     try:
         with closing(http.client.HTTPConnection(host, port, timeout=TIMEOUT)) as connection:
             connection.request("GET", "/debug/pprof/goroutine?debug=2")

@@ -27,31 +27,35 @@ class Hang:
     during: list[Sample] = field(default_factory=list)
     after: list[Sample] = field(default_factory=list)
 
-    def waiting(self) -> dict[Frames, Sample]:
-        """The stacks in which a thread stayed from one sample to the next, each with its fullest sample."""
+    def waiting_stacks(self) -> dict[Frames, Sample]:
+        """Returns the stacks in which a thread stayed from one sample to the next, each with its fullest sample."""
         found: dict[Frames, Sample] = {}
         for earlier, sample in pairwise(each for each in self.during if each.stacks):
             for frames, stack in sample.stacks.items():
                 stayed = frames in earlier.stacks and earlier.stacks[frames].threads.keys() & stack.threads
-                is_telling = _peer(stack) or (stack.trace and stack.trace.location)
-                if stayed and is_telling and len(stack.threads) >= _count(found.get(frames, sample), frames):
+                is_telling = _most_common_peer(stack) or (stack.trace and stack.trace.location)
+                if (
+                    stayed
+                    and is_telling
+                    and len(stack.threads) >= _count_threads(found.get(frames, sample), frames)
+                ):
                     found[frames] = sample
         return found
 
     @property
     def lacks_comparison(self) -> bool:
-        """Whether threads have waited, and no sample shows yet where they are without the fault."""
-        return bool(self.waiting()) and not self._comparisons()
+        """Returns whether threads have waited, and no sample shows yet where they are without the fault."""
+        return bool(self.waiting_stacks()) and not self._comparisons()
 
     def rows(self) -> list[tuple[int, Json]]:
-        """Each row with the time of its sample, the most telling first."""
+        """Returns a row for each waiting stack, with the time of its sample, the most telling first."""
         rows: list[tuple[int, Json]] = []
-        for frames, sample in self.waiting().items():
+        for frames, sample in self.waiting_stacks().items():
             stack = sample.stacks[frames]
             row: Json = {
                 "count": len(stack.threads),
                 "total": sum(len(each.threads) for each in sample.stacks.values()),
-                "new": self._is_new(frames, stack),
+                "new": self._is_caused_by_fault(frames, stack),
                 "text": stack.text,
                 "root": stack.root,
                 "own": stack.own,
@@ -59,7 +63,7 @@ class Hang:
             row |= {"awaited": True} if stack.is_awaited else {}
             peers = sorted({wait.peer for wait in stack.threads.values() if wait.peer})
             row |= {"peers": peers[:MAX_PEERS]} if len(peers) > 1 else {}
-            rows.append((sample.at, row | ({"peer": peer} if (peer := _peer(stack)) else {})))
+            rows.append((sample.at, row | ({"peer": peer} if (peer := _most_common_peer(stack)) else {})))
         return sorted(rows, key=lambda row: (not row[1]["new"], "peer" not in row[1], -row[1]["count"]))
 
     def why_nothing_is_new(self) -> str:
@@ -77,16 +81,16 @@ class Hang:
     def _comparisons(self) -> list[Sample]:
         return [sample for sample in self.after if sample.stacks and not sample.missing]
 
-    def _is_new(self, frames: Frames, stack: Stack) -> bool:
-        count, peer = len(stack.threads), _peer(stack)
+    def _is_caused_by_fault(self, frames: Frames, stack: Stack) -> bool:
+        count, peer = len(stack.threads), _most_common_peer(stack)
         if not peer and any(wait.is_idle for wait in stack.threads.values()):
             return False
         first = next(sample for sample in self.during if sample.stacks)
-        if peer and not first.missing and count > max(1, _count(first, frames)):
+        if peer and not first.missing and count > max(1, _count_threads(first, frames)):
             return True  # calls piled up, and some may never return
         if not (comparisons := self._comparisons()):
             return False
-        usual = min(_count(sample, frames) for sample in comparisons[-2:])
+        usual = min(_count_threads(sample, frames) for sample in comparisons[-2:])
         if (
             not peer
             and stack.trace
@@ -97,7 +101,7 @@ class Hang:
         return count >= 2 * usual or any(self._was_stalled(thread) for thread in stack.threads)
 
     def _was_stalled(self, thread: str) -> bool:
-        """A busy thread is in the same call without the fault too, but then it keeps waking up."""
+        """Returns whether the thread never woke up during the fault, but kept waking up afterwards."""
         during, after = _wakeups(self.during, thread), _wakeups(self._comparisons(), thread)
         if len(during) < 2 or len(after) < 2 or during[-1][0] - during[0][0] < STALLED:
             return False
@@ -106,17 +110,17 @@ class Hang:
         )
 
 
-def _count(sample: Sample, frames: Frames) -> int:
+def _count_threads(sample: Sample, frames: Frames) -> int:
     return len(sample.stacks[frames].threads) if frames in sample.stacks else 0
 
 
-def _peer(stack: Stack) -> str:
+def _most_common_peer(stack: Stack) -> str:
     peers = Counter(wait.peer for wait in stack.threads.values() if wait.peer)
     return max(peers, key=peers.__getitem__, default="")
 
 
 def _wakeups(samples: Sequence[Sample], thread: str) -> list[tuple[float, int]]:
-    """The time in seconds and the thread's count of wakeups, for each sample that has it."""
+    """Returns the time in seconds and the thread's count of wakeups, for each sample that has them."""
     return [
         (sample.at / 1e9, wait.wakeups)
         for sample in samples

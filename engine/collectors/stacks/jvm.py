@@ -25,7 +25,7 @@ _FRAME = re.compile(r"^\s+(?:at )?([^\s(]+\(.*\))$", re.MULTILINE)
 
 def threads(pid: int) -> list[Thread]:
     found = []
-    for block in _dump(pid).split("\n\n"):
+    for block in _dump_threads(pid).split("\n\n"):
         frames = tuple(f"\tat {frame}" for frame in _FRAME.findall(block))
         if match := _PLATFORM.match(block):
             found.append(Thread(match[1], frames, int(match[2], 0)))
@@ -34,7 +34,7 @@ def threads(pid: int) -> list[Thread]:
     return found
 
 
-def _dump(pid: int) -> str:
+def _dump_threads(pid: int) -> str:
     with ExitStack() as opened:
         # before the checks, so that the signal reaches no successor with this pid
         process = descriptors.of_process(pid)
@@ -43,7 +43,7 @@ def _dump(pid: int) -> str:
         try:
             folder = mounts.open_directory(pid, "/tmp")  # HotSpot's socket is always there
         except Unreachable:
-            raise _failure(attach.NO_FOLDER) from None
+            raise _error_for_status(attach.NO_FOLDER) from None
         opened.callback(os.close, folder)
         fields = status(f"/proc/{pid}")
         numbers = [pid, fields["NSpid"][-1], fields["Uid"][1], fields["Gid"][1], folder]
@@ -58,11 +58,11 @@ def _dump(pid: int) -> str:
             timeout=2 * TIMEOUT,
         )
     if done.returncode:
-        raise _failure(done.returncode)
+        raise _error_for_status(done.returncode)
     return done.stdout.decode(errors="replace")
 
 
-def _failure(exit_status: int) -> Exception:
+def _error_for_status(exit_status: int) -> Exception:
     if exit_status == attach.NO_SIGNAL:
         return Unreachable("the JVM does not handle SIGQUIT.", "Let it finish starting, and remove -Xrs.")
     if exit_status == attach.NO_FOLDER:
@@ -82,7 +82,7 @@ def _check_attachable(pid: int) -> None:
 
 
 def _handles_quit(pid: int) -> bool:
-    """HotSpot's thread for signals is absent early in the start, and with -Xrs, where a handler is not HotSpot's."""
+    """Returns whether HotSpot's own signal thread handles SIGQUIT. It doesn't early on, or with -Xrs."""
     is_caught = int(status(f"/proc/{pid}")["SigCgt"][0], 16) >> (signal.SIGQUIT - 1) & 1
     for task in Path(f"/proc/{pid}/task").iterdir():
         with suppress(OSError):  # the thread has ended

@@ -22,26 +22,26 @@ class _Waiting(NamedTuple):
     block: Block
 
 
-def ruby(pid: int, preloads: Preloads | None) -> list[Thread]:
-    blocks = _answer(
+def ruby_threads(pid: int, preloads: Preloads | None) -> list[Thread]:
+    blocks = _require_preload_answer(
         pid, preloads, "Ruby's threads can only be inspected from inside the process.", needs_signal=True
     )
     return [Thread(block.ids[0], block.frames, block.task) for block in blocks]
 
 
-def asyncio(pid: int, preloads: Preloads | None) -> list[Thread]:
-    """Is empty for a process without a running event loop."""
+def asyncio_tasks(pid: int, preloads: Preloads | None) -> list[Thread]:
+    """Returns the tasks of the process's event loop as threads, or none if no loop is running."""
     blocks = (preloads and preloads.answer(pid)) or ()
     return [Thread(f"task {block.ids[0]}", block.frames, is_awaited=True) for block in blocks]
 
 
-def node(pid: int, preloads: Preloads | None, root: str, own: Sequence[str]) -> list[Thread]:
-    """One call leaves many promises pending, in its library and in its callers. Keeps one stack of its innermost line."""
+def nodejs_promises(pid: int, preloads: Preloads | None, root: str, own: Sequence[str]) -> list[Thread]:
+    """Returns the pending calls of Node.js as threads. Of one call's many promises, the innermost stays."""
     by_line: dict[tuple[str, int], list[_Waiting]] = {}
     callers: set[tuple[str, int]] = set()
-    for block in _answer(pid, preloads, "Node.js keeps no stack for a pending asynchronous call.")[
-        :MAX_STACKS
-    ]:
+    for block in _require_preload_answer(
+        pid, preloads, "Node.js keeps no stack for a pending asynchronous call."
+    )[:MAX_STACKS]:
         trace = stack_traces.read_stack("\n".join(block.frames), root, own)
         if trace and trace.frame:
             line, depth = trace.frame[:2], trace.frames.index(trace.frame)
@@ -59,7 +59,9 @@ def node(pid: int, preloads: Preloads | None, root: str, own: Sequence[str]) -> 
     return threads
 
 
-def _answer(pid: int, preloads: Preloads | None, why: str, *, needs_signal: bool = False) -> list[Block]:
+def _require_preload_answer(
+    pid: int, preloads: Preloads | None, why: str, *, needs_signal: bool = False
+) -> list[Block]:
     if not preloads:
         raise Refused(why, UNDER_EXEC)
     if (blocks := preloads.answer(pid, needs_signal=needs_signal)) is None:

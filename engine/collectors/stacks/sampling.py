@@ -71,7 +71,7 @@ class Sample:
 
     @property
     def has_event_loop(self) -> bool:
-        """Whether it has one whose calls can't be seen."""
+        """Returns whether the node has an event loop whose waiting calls can't be seen."""
         stacks = self.stacks.values()
         return any(_EVENT_LOOP.search(each.text) for each in stacks) and not any(
             each.is_awaited for each in stacks
@@ -90,7 +90,7 @@ class Sampler:
         self._examined: list[int] = []
 
     def prepare(self, node: Node, check_access: Callable[[], None]) -> None:
-        """Has Node.js under `exec` note where its calls begin. That ends by itself unless it is called again within 10 s."""
+        """Asks Node.js under `exec` to note where its calls begin. That ends unless it is renewed within 10 s."""
         try:
             if not self._preloads and time.monotonic() >= self._search_at:
                 self._search_at = math.inf  # a node without preloads gets none later
@@ -117,7 +117,9 @@ class Sampler:
         sample.is_native = dump.get("native", False)
         for process in dump["processes"]:
             for frames, threads in process["stacks"]:
-                stack = sample.stacks.setdefault(*_stack(tuple(frames), process["root"], process["own"]))
+                stack = sample.stacks.setdefault(
+                    *_parse_stack(tuple(frames), process["root"], process["own"])
+                )
                 stack.threads |= {id: Wait(*wait) for id, wait in threads.items()}
         return sample
 
@@ -141,7 +143,9 @@ class Sampler:
                 preloads.ask()
         for pid in pids:
             try:
-                if pid not in self._refusals and (process := self._read(node, pid, pids[0], preloads)):
+                if pid not in self._refusals and (
+                    process := self._read_process(node, pid, pids[0], preloads)
+                ):
                     dump["processes"].append(process)
             except PermissionError:
                 self._refusals[pid] = _NO_RIGHTS
@@ -159,11 +163,13 @@ class Sampler:
             dump["native"] = self._refusals.keys().isdisjoint(pids)
         return dump
 
-    def _read(self, node: Node, pid: int, main: int, preloads: Preloads | None) -> Json | None:
+    def _read_process(self, node: Node, pid: int, main: int, preloads: Preloads | None) -> Json | None:
         if pid not in self._packages:
             self._packages[pid] = distributions.own_packages(pid) or distributions.own_packages(main)
         root = processes.link(f"/proc/{pid}/cwd")
-        if not (threads := [t for t in _threads(pid, node, preloads, root, self._packages[pid]) if t.frames]):
+        if not (
+            threads := [t for t in _read_threads(pid, node, preloads, root, self._packages[pid]) if t.frames]
+        ):
             return None
         by_task = waits(pid)
         stacks: dict[tuple[str, ...], dict[str, Wait]] = {}
@@ -178,7 +184,7 @@ class Sampler:
 
 
 def _ask_agent(node: Node) -> Json | None:
-    """Returns None unless the node is a pod with an agent. Raises EngineError."""
+    """Returns the stacks that the agent of a pod reads, or None without one. Raises EngineError."""
     if not isinstance(driver := drivers.control(node), Kubernetes) or not driver.agent:
         return None
     ((_, agent),) = driver.others()
@@ -208,7 +214,7 @@ def local_pids_of(node: Node) -> list[int]:
 
 
 def programs_of(node: Node, check_access: Callable[[], None]) -> list[str]:
-    """Is empty if its processes can't be seen from this host."""
+    """Returns the names of the node's programs, or none if its processes can't be seen from this host."""
     with suppress(EngineError, psutil.Error, OSError):
         check_access()
         return _programs(local_pids_of(node))
@@ -226,8 +232,8 @@ def _programs(pids: list[int]) -> list[str]:
     return sorted({name for pid, name in names.items() if pid not in parents})
 
 
-def _threads(pid: int, node: Node, preloads: Preloads | None, root: str, own: list[str]) -> list[Thread]:
-    """Is empty for a process without a known runtime, such as a shell that started the application."""
+def _read_threads(pid: int, node: Node, preloads: Preloads | None, root: str, own: list[str]) -> list[Thread]:
+    """Reads a process's threads as its runtime allows. An unknown runtime, such as a shell, gives none."""
     state = processes.status(processes.identity(pid))
     if state == "gone" or under_exec.is_own(pid):
         return []
@@ -242,32 +248,32 @@ def _threads(pid: int, node: Node, preloads: Preloads | None, root: str, own: li
     if program == "java":  # a program that only embeds a JVM may end at SIGQUIT
         return jvm.threads(pid)
     if program.startswith("node"):
-        return preloaded.node(pid, preloads, root, own)
+        return preloaded.nodejs_promises(pid, preloads, root, own)
     if program.startswith("ruby"):
-        return preloaded.ruby(pid, preloads)
+        return preloaded.ruby_threads(pid, preloads)
     if program.startswith("php"):
         remedy = _SLOW_LOG if "fpm" in program else LOG_ERRORS
         raise Refused("PHP's stack can only be inspected from inside the process.", remedy)
     if program.startswith(("python", "uwsgi")) or b"/libpython" in Path(f"/proc/{pid}/maps").read_bytes():
-        return _python(pid, preloads)
+        return _python_threads(pid, preloads)
     return go.threads(pid, node) if go_binary.is_go(pid) else []
 
 
-def _python(pid: int, preloads: Preloads | None) -> list[Thread]:
-    """The tasks of asyncio need neither py-spy nor its rights."""
+def _python_threads(pid: int, preloads: Preloads | None) -> list[Thread]:
+    """Returns a Python process's threads and asyncio tasks. The tasks need neither py-spy nor its rights."""
     try:
         threads = python.threads(pid)
     except (EngineError, PermissionError):
-        if tasks := preloaded.asyncio(pid, preloads):
+        if tasks := preloaded.asyncio_tasks(pid, preloads):
             return tasks
         raise
     has_loop = any("/asyncio/" in frame for thread in threads for frame in thread.frames)
     has_loop = has_loop or b"/uvloop/" in Path(f"/proc/{pid}/maps").read_bytes()
-    return [*threads, *preloaded.asyncio(pid, preloads if has_loop else None)]
+    return [*threads, *preloaded.asyncio_tasks(pid, preloads if has_loop else None)]
 
 
 def _is_store(program: str, words: list[str]) -> bool:
-    """A store may have been added as a plain HTTP or TCP service."""
+    """Returns whether a command runs a data store, which may have been added as a plain HTTP or TCP service."""
     stores = [name for kind, cls in kinds.REGISTRY if kind not in APPLICATIONS for name in cls.programs]
     marks = [*(name for name in stores if not name.islower()), *_OTHER_STORES]
     return program in stores or (
@@ -275,8 +281,8 @@ def _is_store(program: str, words: list[str]) -> bool:
     )
 
 
-def _stack(frames: tuple[str, ...], root: str, own: list[str]) -> tuple[Frames, Stack]:
-    """A long stack keeps its innermost frames and those around the first one in own code."""
+def _parse_stack(frames: tuple[str, ...], root: str, own: list[str]) -> tuple[Frames, Stack]:
+    """Returns a stack's key and the stack. A long one keeps its innermost frames and those around own code."""
     heading = ["Stack (most recent call first):"] if frames[0].startswith("  File") else []
     trace = stack_traces.read_stack("\n".join([*heading, *frames]), root, own)
     parsed = trace.frames if trace else ()

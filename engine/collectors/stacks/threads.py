@@ -45,23 +45,23 @@ class Wait(NamedTuple):
 
 
 def status(path: str) -> dict[str, list[str]]:
-    """The fields in the file `status` of a process or thread."""
+    """Returns the fields in the /proc file `status` of a process or thread."""
     lines = Path(path, "status").read_text("utf-8", "replace").splitlines()
     return {name: value.split() for name, _, value in (line.partition(":") for line in lines)}
 
 
 def waits(pid: int) -> dict[int, Wait]:
-    """By each thread's id on this host and in its container. Reading them stops no thread."""
-    sockets, outer, inner = _sockets(pid), {}, {}
+    """Returns what each thread waits for, by its id on this host and in its container. It stops no thread."""
+    sockets, outer, inner = _waits_by_socket(pid), {}, {}
     for task in os.listdir(f"/proc/{pid}/task"):
         with suppress(OSError, ValueError, LookupError):  # the thread runs or has ended
             fields = status(f"/proc/{pid}/task/{task}")
-            wait = _wait(pid, task, sockets)._replace(wakeups=int(fields["voluntary_ctxt_switches"][0]))
+            wait = _read_wait(pid, task, sockets)._replace(wakeups=int(fields["voluntary_ctxt_switches"][0]))
             outer[int(task)] = inner[int(fields["NSpid"][-1])] = wait
     return outer | inner
 
 
-def _wait(pid: int, task: str, sockets: dict[str, Wait]) -> Wait:
+def _read_wait(pid: int, task: str, sockets: dict[str, Wait]) -> Wait:
     words = Path(f"/proc/{pid}/task/{task}/syscall").read_text("ascii").split()
     number, first, second = (int(word, 0) for word in words[:3])
     if number in _CALLS.poll and second == 1:  # a socket with a timeout is polled
@@ -72,8 +72,8 @@ def _wait(pid: int, task: str, sockets: dict[str, Wait]) -> Wait:
     return sockets.get(link(f"/proc/{pid}/fd/{first}"), Wait())
 
 
-def _sockets(pid: int) -> dict[str, Wait]:
-    """What it means to wait on each TCP socket of the process."""
+def _waits_by_socket(pid: int) -> dict[str, Wait]:
+    """Returns what a wait on each TCP socket of the process means: idleness, or a call to a peer."""
     files = {link(f"/proc/{pid}/fd/{name}") for name in os.listdir(f"/proc/{pid}/fd")}
     served, held = set(), {}
     for table in ("tcp", "tcp6"):

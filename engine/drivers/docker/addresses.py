@@ -44,16 +44,16 @@ class Engine:
         return self.base_url
 
     def url(self) -> str:
-        """Ignores a changed context, so that checks and rollbacks still reach the engine. Raises Unreachable."""
-        return self.base_url or self.resolved().base_url
+        """Returns the address, even if the context has changed, so that rollbacks reach the engine. Raises Unreachable."""
+        return self.base_url or self.resolve_context().base_url
 
-    def resolved(self) -> "Engine":
+    def resolve_context(self) -> "Engine":
         """Fills in what was left to the current context. Raises Unreachable if the context is missing or has changed."""
         name, url = self.context, self.base_url or os.environ.get("DOCKER_HOST", "")
         if not name and not url:
             name = _current_context()
         if name not in ("", "default"):
-            url = str(_endpoint(_folder(name)).get("Host") or "")
+            url = str(_read_endpoint(_context_folder(name)).get("Host") or "")
             if not url:
                 remedy = UPDATE if self.context else CHOOSE
                 raise Unreachable(f"The Docker context “{name}” is missing or unreadable.", remedy)
@@ -65,30 +65,30 @@ class Engine:
                 f"{source} has an ssh:// address, which is not supported. "
                 "Use the ssh driver with `local: {docker: {container: NAME}}`."
             )
-        return Engine(name, url or first_listening())
+        return Engine(name, url or find_listening_socket())
 
 
 def _current_context() -> str:
-    """Returns "" for the default context. Raises Unreachable if damaged settings name a context."""
-    file = _settings() / "config.json"
-    name = os.environ.get("DOCKER_CONTEXT") or _read(file).get("currentContext")
+    """Returns the current context's name, or "" for the default. Raises Unreachable if damaged settings name one."""
+    file = _config_folder() / "config.json"
+    name = os.environ.get("DOCKER_CONTEXT") or _read_json_or_empty(file).get("currentContext")
     with contextlib.suppress(OSError):
-        if not name and not _read(file) and b"currentContext" in file.read_bytes():
+        if not name and not _read_json_or_empty(file) and b"currentContext" in file.read_bytes():
             raise Unreachable(
                 "Can't read the current Docker context: config.json is damaged.", "Repair the file."
             )
     return name if isinstance(name, str) and name != "default" else ""
 
 
-def _folder(context: str) -> Path:
-    return _settings() / "contexts/meta" / hashlib.sha256(context.encode(errors="replace")).hexdigest()
+def _context_folder(context: str) -> Path:
+    return _config_folder() / "contexts/meta" / hashlib.sha256(context.encode(errors="replace")).hexdigest()
 
 
 def certificates(url: str) -> Json:
     """The arguments of `docker.tls.TLSConfig` from a context with this address; empty where none uses TLS."""
     without_files: Json = {}
-    for folder in sorted(_settings().glob("contexts/meta/*")) if not url.startswith("unix:") else ():
-        endpoint, files = _endpoint(folder), _settings() / "contexts/tls" / folder.name / "docker"
+    for folder in sorted(_config_folder().glob("contexts/meta/*")) if not url.startswith("unix:") else ():
+        endpoint, files = _read_endpoint(folder), _config_folder() / "contexts/tls" / folder.name / "docker"
         if endpoint.get("Host") != url:
             continue
         if os.path.isdir(files):
@@ -103,7 +103,7 @@ def certificates(url: str) -> Json:
     return without_files
 
 
-def first_listening() -> str:
+def find_listening_socket() -> str:
     """The first of the known sockets that this user can connect to; the usual one where there is none."""
     runtime = os.environ.get("XDG_RUNTIME_DIR") or f"/run/user/{os.geteuid()}"
     temporary = Path(os.environ.get("TMPDIR") or "/tmp")  # gettempdir() fails where none is writable
@@ -114,14 +114,14 @@ def first_listening() -> str:
         f"{temporary}/podman/podman-machine-default-api.sock",  # on macOS
         "/run/podman/podman.sock",
     ]
-    others = [path for path in known if _is_own(path)]
+    others = [path for path in known if _has_trusted_owner(path)]
     if not others or _listens(USUAL.removeprefix("unix://")):
         return USUAL
     return next((f"unix://{path}" for path in others if _listens(path)), USUAL)
 
 
-def _is_own(path: str) -> bool:
-    """Another user could have put a socket into the shared temporary folder."""
+def _has_trusted_owner(path: str) -> bool:
+    """Returns whether root or this user owns the socket. Others could plant one in a shared folder."""
     with contextlib.suppress(OSError):
         return os.stat(path).st_uid in (0, os.geteuid())
     return False
@@ -135,17 +135,17 @@ def _listens(path: str) -> bool:
     return False
 
 
-def _settings() -> Path:
+def _config_folder() -> Path:
     return Path(os.environ.get("DOCKER_CONFIG") or os.path.expanduser("~/.docker"))
 
 
-def _endpoint(folder: Path) -> Json:
+def _read_endpoint(folder: Path) -> Json:
     with contextlib.suppress(LookupError, TypeError, ValueError):
-        return dict(_read(folder / "meta.json")["Endpoints"]["docker"])
+        return dict(_read_json_or_empty(folder / "meta.json")["Endpoints"]["docker"])
     return {}
 
 
-def _read(file: Path) -> Json:
+def _read_json_or_empty(file: Path) -> Json:
     with contextlib.suppress(OSError, TypeError, ValueError):
         return dict(json.loads(file.read_bytes()))
     return {}

@@ -25,7 +25,7 @@ from engine.drivers.docker import (
 from engine.drivers.docker import engine as containers
 from engine.drivers.docker.engine import ACT_TIMEOUT, READ_TIMEOUT
 from engine.drivers.docker.nodes import Containers
-from engine.drivers.docker.reach import Reach, within_networks
+from engine.drivers.docker.reach import Reach, internal_addresses
 from engine.drivers.logs.stream import LogStream
 from engine.drivers.server_settings import start_settings
 from engine.drivers.shared import backend_errors, rejoining
@@ -63,42 +63,42 @@ class Docker(Driver):
 
     def why_not_offered(self, capability: type) -> str:
         try:
-            info, why = containers.about(self.engine_url())
+            info, why = containers.cached_info(self.engine_url())
         except Unreachable as error:
             return str(error)
         if capability is Contained and not why:
             return self._why_not_here()
         if capability is Limit and not why and not limits.controllers(info):
-            return f"the Docker engine{backend_errors.at(self.engine_url())} has no control groups to limit resources with."
+            return f"the Docker engine{backend_errors.at_url(self.engine_url())} has no control groups to limit resources with."
         return why
 
     def why_not_inject(self, node: Node) -> str:
         try:
-            url = addresses.Engine(self.context, self.base_url).resolved().base_url
-            with self._found() as (api, attrs):
+            url = addresses.Engine(self.context, self.base_url).resolve_context().base_url
+            with self._inspect_container() as (api, attrs):
                 why = refusals.why_not_inject(attrs, url)
                 if why or node.portless:
                     return why
-                return victim_check.why_not_node(api, attrs, self.engine_url(), node)
+                return victim_check.why_wrong_container(api, attrs, self.engine_url(), node)
         except EngineError as error:
             return str(error)
 
     def why_unreachable(self, node: Node) -> str:
-        with contextlib.suppress(EngineError), self._found() as (api, attrs):
-            for container in containers.listed(api, filters={"id": attrs["Id"]}):
+        with contextlib.suppress(EngineError), self._inspect_container() as (api, attrs):
+            for container in containers.list_containers(api, filters={"id": attrs["Id"]}):
                 return Reach(self.engine_url()).why_not_at(container, node.own_address)
         return ""
 
     def called_at(self, node: Node) -> list[str]:
-        with self._found() as (api, attrs):
-            listed = containers.listed(api, filters={"id": attrs["Id"]})
+        with self._inspect_container() as (api, attrs):
+            listed = containers.list_containers(api, filters={"id": attrs["Id"]})
         return [
-            address for container in listed for address in within_networks(container, node.own_endpoint[1])
+            address for container in listed for address in internal_addresses(container, node.own_endpoint[1])
         ]
 
     def may_restart_unhealthy(self, node: Node) -> bool:
-        """Swarm and tools such as autoheal act on a health check."""
-        with self._found() as (_, attrs):
+        """Returns whether the container has a health check, on which Swarm or autoheal may restart it."""
+        with self._inspect_container() as (_, attrs):
             return bool(attrs["State"].get("Health"))
 
     def why_not_restart(self, node: Node) -> str:
@@ -108,7 +108,7 @@ class Docker(Driver):
             return ""  # `why_not_inject` says it
 
     def why_not_keep_down(self, node: Node) -> str:
-        with contextlib.suppress(EngineError), self._found() as (_, attrs):
+        with contextlib.suppress(EngineError), self._inspect_container() as (_, attrs):
             if task := swarm.task_of(attrs):
                 return (
                     f"Can't keep {task['slot']} down: Swarm replaces it. Use pause, or leave out keep_down."
@@ -117,24 +117,24 @@ class Docker(Driver):
 
     def victim(self, node: Node) -> str:
         try:
-            with self._found() as (_, attrs):
+            with self._inspect_container() as (_, attrs):
                 return containers.describe(attrs)
         except EngineError:
             return ""
 
     def footprint(self, node: Node) -> Footprint:
-        with self._found() as (api, attrs):
-            return footprints.of_container(api, attrs, self.engine_url())
+        with self._inspect_container() as (api, attrs):
+            return footprints.container_footprint(api, attrs, self.engine_url())
 
     def engine_url(self) -> str:
         return addresses.Engine(self.context, self.base_url).url()
 
     @contextlib.contextmanager
-    def _found(self) -> Iterator[tuple[Any, containers.Attrs]]:
+    def _inspect_container(self) -> Iterator[tuple[Any, containers.Attrs]]:
         with containers.engine(self.engine_url(), READ_TIMEOUT) as api:
             if (attrs := swarm.find(api, self.container)) is None:
                 raise Unreachable(
-                    f"The Docker engine{backend_errors.at(self.engine_url())} has no container {self.container}.",
+                    f"The Docker engine{backend_errors.at_url(self.engine_url())} has no container {self.container}.",
                     "List its containers with `docker ps -a`.",
                 )
             yield api, attrs
@@ -143,54 +143,57 @@ class Docker(Driver):
         if remedy := container_flags.remedy(container_flags.PRESSURE):
             return f"faults inside a container need more rights. {remedy}"
         try:
-            with self._found() as (_, attrs):
-                if containers.is_here(attrs["Id"], attrs["State"]["Pid"]):
+            with self._inspect_container() as (_, attrs):
+                if containers.is_on_this_host(attrs["Id"], attrs["State"]["Pid"]):
                     return ""
         except EngineError as error:
             return str(error)
         return f"the processes of container {self.container} are not seen on this host. Use the ssh driver."
 
     def family(self, captured: Captured) -> list[Identity]:
-        with _there(captured) as (_, attrs):
+        with _inspect_existing(captured) as (_, attrs):
             return tree(attrs["State"]["Pid"])
 
     def groups(self, captured: Captured) -> list[str]:
-        with _there(captured) as (_, attrs):
-            groups = (hierarchies.place(attrs["State"]["Pid"], name) for name in cgroups.OF_CONTAINERS)
+        with _inspect_existing(captured) as (_, attrs):
+            groups = (
+                hierarchies.group_directory(attrs["State"]["Pid"], name) for name in cgroups.OF_CONTAINERS
+            )
             return sorted({str(group) for group in groups if group})
 
     def _volumes(self) -> dict[str, str]:
-        with self._found() as (_, attrs):
+        """Maps the container's path of each writable volume to its directory on this host."""
+        with self._inspect_container() as (_, attrs):
             writable = (mount for mount in attrs["Mounts"] if mount.get("RW") and mount.get("Source"))
             return {
                 mount["Destination"]: mount["Source"] for mount in writable if Path(mount["Source"]).is_dir()
             }
 
     def life(self, node: Node, before: str) -> Life | None:
-        with self._found() as (api, attrs):
-            return lives.life(api, attrs, before)
+        with self._inspect_container() as (api, attrs):
+            return lives.read_life(api, attrs, before)
 
     def _resource_source(self, node: Node) -> _resources.Source | None:
-        with self._found() as (_, attrs):
+        with self._inspect_container() as (_, attrs):
             if not containers.is_up(attrs):
                 return None
-            if containers.is_here(attrs["Id"], pid := attrs["State"]["Pid"]):
+            if containers.is_on_this_host(attrs["Id"], pid := attrs["State"]["Pid"]):
                 return _resources.of_group([pid], attrs["Id"], attrs["RestartCount"])
 
         def read() -> _resources.Counters | None:
-            with self._found() as (api, attrs):
-                return resources.counters(api, attrs)
+            with self._inspect_container() as (api, attrs):
+                return resources.read_counters(api, attrs)
 
         return _resources.Source(read, resources.PAUSE)
 
     def follow_logs(self, node: Node, stream: LogStream) -> None:
-        with self._found() as (api, attrs):
-            logs.follow(api, attrs, self.engine_url(), stream)
+        with self._inspect_container() as (api, attrs):
+            logs.follow_output(api, attrs, self.engine_url(), stream)
 
     def why_not_running(self, node: Node) -> str:
         with containers.engine(self.engine_url(), READ_TIMEOUT) as api:
             # Docker lists a container at once, but inspects it only after its start is complete.
-            for entry in containers.listed(api, all=True, filters={"name": self.container}):
+            for entry in containers.list_containers(api, all=True, filters={"name": self.container}):
                 is_meant = f"/{self.container}" in entry["Names"] and not swarm.slot_of(entry["Labels"])
                 if is_meant and entry["State"] in ("exited", "restarting"):
                     return not_running(f"container {entry['State']}")
@@ -200,22 +203,26 @@ class Docker(Driver):
         now = attrs["State"]
         if now["Status"] != "running":
             return "paused" if now["Status"] == "paused" else not_running(f"container {now['Status']}")
-        if containers.is_here(attrs["Id"], now["Pid"]):  # Docker doesn't know of SIGSTOP
+        if containers.is_on_this_host(attrs["Id"], now["Pid"]):  # Docker doesn't know of SIGSTOP
             with contextlib.suppress(Unreachable):
                 return why_not_working(identity(now["Pid"]))
         return ""
 
     def pids(self, node: Node) -> list[int]:
         """The pids of the container; empty where its engine is on another host."""
-        with self._found() as (_, attrs):
+        with self._inspect_container() as (_, attrs):
             pid = attrs["State"]["Pid"]
-            return [process["pid"] for process in tree(pid)] if containers.is_here(attrs["Id"], pid) else []
+            return (
+                [process["pid"] for process in tree(pid)]
+                if containers.is_on_this_host(attrs["Id"], pid)
+                else []
+            )
 
     # Capture
 
     def capture(self, node: Node) -> Captured:
-        """Raises Refused for a container that must not be hurt, Unreachable where there is none."""
-        with self._found() as (api, attrs):
+        """Records the container's state for the rollback. Raises Refused if it is protected, Unreachable if missing."""
+        with self._inspect_container() as (api, attrs):
             captured, task = self._capture(attrs), swarm.task_of(attrs)
             along = guests.capture(api, attrs, self.engine_url())
             whys = [captured["why_not_restart"], *(guest["why_not_restart"] for guest in along)]
@@ -232,18 +239,25 @@ class Docker(Driver):
         return self.capture(node)
 
     def capture_followers(self, node: Node, peers: Sequence[Node], captured: Captured) -> Captured:
+        """Checks that a database can rejoin its peers after a restart, and records what that needs."""
         if not peers or "id" not in captured:
             return {}
-        with _there(captured) as (api, attrs):
-            rejoining.check(node, peers, "container", lambda: start_settings.of_container(attrs["Config"]))
-            return databases.capture(node, peers, containers.program(api, attrs, node.kind))
+        with _inspect_existing(captured) as (api, attrs):
+            rejoining.check(
+                node, peers, "container", lambda: start_settings.container_settings(attrs["Config"])
+            )
+            return databases.capture(node, peers, containers.main_program_name(api, attrs, node.kind))
 
     def capture_limits(self, node: Node) -> Captured:
-        with self._found() as (_, attrs):
-            return {**self._capture(attrs), "limits": limits.of(attrs), "groups": _writable_groups(attrs)}
+        with self._inspect_container() as (_, attrs):
+            return {
+                **self._capture(attrs),
+                "limits": limits.read_limits(attrs),
+                "groups": _writable_groups(attrs),
+            }
 
     def capture_networks(self, node: Node) -> Captured:
-        with self._found() as (api, attrs):
+        with self._inspect_container() as (api, attrs):
             return {**self._capture(attrs), "networks": networks.capture(api, attrs)}
 
     def _capture(self, attrs: containers.Attrs) -> Captured:
@@ -262,23 +276,23 @@ class Docker(Driver):
     # Capabilities: kill, restart
 
     def signal(self, captured: Captured, signal: str) -> None:
-        """As a crash, unless `captured` has keep_down. Sends no signal that the container ignores."""
-        with _there(captured) as (api, attrs):
-            _must_stay(api, captured, graceful=signal != "KILL")
-            if containers.is_up(attrs) and containers.heeds(api, attrs, SIGNALS[signal]):
+        """Sends a signal unless the container ignores it. The restart policy stays on, except with keep_down."""
+        with _inspect_existing(captured) as (api, attrs):
+            _check_will_restart(api, captured, graceful=signal != "KILL")
+            if containers.is_up(attrs) and containers.reacts_to_signal(api, attrs, SIGNALS[signal]):
                 policy.signal(api, attrs, captured, SIGNALS[signal])
 
     def stop(self, captured: Captured, grace: float) -> None:
-        with _there(captured) as (api, _):
-            _must_stay(api, captured, graceful=True)
+        with _inspect_existing(captured) as (api, _):
+            _check_will_restart(api, captured, graceful=True)
             api.stop(captured["id"], timeout=math.ceil(grace))
 
     def start(self, node: Node, captured: Captured) -> None:
-        """Starts the same container again, then its guests; not one that was removed, or that a manager replaces."""
-        with _now(captured) as (api, attrs):
+        """Restarts the container and those that share its namespaces, unless it was removed or a manager replaces it."""
+        with _inspect_captured(captured) as (api, attrs):
             if (
                 attrs
-                and _is_left_to_us(attrs)
+                and _is_unmanaged(attrs)
                 and (attrs["State"]["Running"] or databases.may_start(captured))
             ):
                 policy.start(api, attrs, captured)
@@ -289,45 +303,48 @@ class Docker(Driver):
         """Nothing to do: `signal` has turned the restart policy off."""
 
     def let_restart(self, captured: Captured) -> None:
-        with _now(captured) as (api, attrs):
+        with _inspect_captured(captured) as (api, attrs):
             if attrs:
                 policy.restore(api, attrs, captured)
 
     def running(self, node: Node, captured: Captured) -> ReadBack:
-        """Unknown for a container that was removed: what was ended cannot be started, and whether it should
-        be is its owner's to say. Where another one of its name runs, the owner has said so."""
-        with _now(captured) as (api, attrs):
-            return _runs(api, captured, attrs)
+        """Returns whether the container runs, or unknown if it was removed and not replaced."""
+        with _inspect_captured(captured) as (api, attrs):
+            return _check_running(api, captured, attrs)
 
     def works(self, node: Node, captured: Captured) -> ReadBack:
-        with _now(captured) as (api, attrs):
-            own = policy.read_back(attrs, captured, _runs(api, captured, attrs))
-            return guests.read_back(api, captured.get("guests", []), databases.explained(captured, own))
+        """Verifies that the container runs with its restart policy, as do those that share its namespaces."""
+        with _inspect_captured(captured) as (api, attrs):
+            own = policy.read_back(attrs, captured, _check_running(api, captured, attrs))
+            return guests.read_back(
+                api, captured.get("guests", []), databases.add_leader_details(captured, own)
+            )
 
     # Pause
 
     def pause(self, captured: Captured) -> None:
-        with _there(captured) as (api, attrs):
-            if _born_again(captured, attrs):
+        with _inspect_existing(captured) as (api, attrs):
+            if _was_restarted(captured, attrs):
                 raise Refused(f"Container {captured['name']} has just restarted.", "Try again.")
             containers.pause(api, captured["id"])
 
     def unpause(self, captured: Captured) -> None:
-        with _now(captured) as (api, attrs):
-            if attrs and attrs["State"]["Paused"] and not _born_again(captured, attrs):
+        with _inspect_captured(captured) as (api, attrs):
+            if attrs and attrs["State"]["Paused"] and not _was_restarted(captured, attrs):
                 api.unpause(captured["id"])
 
     def unpaused(self, captured: Captured) -> ReadBack:
+        """Verifies that the fault's pause of the container has ended."""
         name = captured["name"]
-        with _now(captured) as (_, attrs):
+        with _inspect_captured(captured) as (_, attrs):
             if attrs is None:
                 return ReadBack(True, f"container {name} was removed meanwhile, and its pause with it")
-        if not attrs["State"]["Paused"] and _born_again(captured, attrs):
+        if not attrs["State"]["Paused"] and _was_restarted(captured, attrs):
             return ReadBack(True, f"container {name} was restarted, and is not paused")
         if not attrs["State"]["Paused"]:
             how = "runs on" if attrs["State"]["Running"] else f"is {attrs['State']['Status']}, and not paused"
             return ReadBack(True, f"container {name} {how}")
-        if _born_again(captured, attrs):  # no pause outlives the end of what it paused
+        if _was_restarted(captured, attrs):  # no pause outlives the end of what it paused
             return ReadBack(True, f"container {name} was restarted, and then paused outside chaosboard")
         return ReadBack(False, f"container {name} is still paused")
 
@@ -335,30 +352,32 @@ class Docker(Driver):
 
     def why_not_limit(self, cpu: float | None, memory: int | None) -> str:
         try:
-            with self._found() as (_, attrs):
+            with self._inspect_container() as (_, attrs):
                 groups = _writable_groups(attrs)
-                limits.refuse_missing(self.engine_url(), groups, cpu, memory)
+                limits.check_controllers(self.engine_url(), groups, cpu, memory)
                 if not groups:
-                    limits.lower(limits.of(attrs), cpu, memory)
+                    limits.build_lowering_update(limits.read_limits(attrs), cpu, memory)
         except EngineError as error:
             return str(error)
         return ""
 
     def limit(self, captured: Captured, mark: str, cpu: float | None, memory: int | None) -> None:
-        limits.refuse_missing(captured["engine"], captured["groups"], cpu, memory)
+        limits.check_controllers(captured["engine"], captured["groups"], cpu, memory)
         limits.refuse_more(captured["limits"], cpu, memory)
-        with _there(captured) as (api, _):
+        with _inspect_existing(captured) as (api, _):
             if captured["groups"]:
                 group_limits.lower(captured["groups"], cpu, memory)
             else:
-                containers.update(api, captured["id"], limits.lower(captured["limits"], cpu, memory))
+                containers.update(
+                    api, captured["id"], limits.build_lowering_update(captured["limits"], cpu, memory)
+                )
 
     def usage(self, captured: Captured, mark: str) -> Usage | None:
         if captured["groups"]:
             return group_limits.usage(
                 str(Path(limit["file"]).parent) for limit in captured["groups"].values()
             )
-        with _now(captured) as (api, attrs):
+        with _inspect_captured(captured) as (api, attrs):
             if attrs is None or not containers.is_up(attrs):
                 return None
             return limits.usage(attrs, containers.stats(api, captured["id"]))
@@ -367,91 +386,101 @@ class Docker(Driver):
         if captured["groups"]:
             group_limits.restore(captured["groups"])
             return
-        with _now(captured) as (api, attrs):
-            if attrs and (wanted := limits.former(captured["limits"], limits.of(attrs))):
+        with _inspect_captured(captured) as (api, attrs):
+            if attrs and (
+                wanted := limits.build_restoring_update(captured["limits"], limits.read_limits(attrs))
+            ):
                 containers.update(api, captured["id"], wanted)
 
     def unlimited(self, captured: Captured, mark: str) -> ReadBack:
+        """Verifies that the container has its original CPU and memory limits again."""
         name, groups, old = captured["name"], captured["groups"], captured["limits"]
         if groups:
             try:
-                now, left = limits.show(*group_limits.read(groups)), group_limits.changed(groups)
+                now, left = (
+                    limits.describe_limits(*group_limits.read(groups)),
+                    group_limits.have_changed(groups),
+                )
             except EngineError:
-                if group_limits.exist(groups):
+                if group_limits.groups_exist(groups):
                     raise
-            if not group_limits.exist(groups):
+            if not group_limits.groups_exist(groups):
                 return ReadBack(True, f"container {name} has ended or was removed, and its limits with it")
         else:
-            with _now(captured) as (_, attrs):
+            with _inspect_captured(captured) as (_, attrs):
                 if attrs is None:
                     return ReadBack(True, f"container {name} was removed meanwhile, and its limits with it")
-            told = limits.of(attrs)
-            now, left = limits.show(limits.processors(told), told["Memory"]), bool(limits.former(old, told))
+            told = limits.read_limits(attrs)
+            now, left = (
+                limits.describe_limits(limits.processors(told), told["Memory"]),
+                bool(limits.build_restoring_update(old, told)),
+            )
         if left:
-            had = limits.show(limits.processors(old), old["Memory"])
+            had = limits.describe_limits(limits.processors(old), old["Memory"])
             return ReadBack(False, f"container {name} may use {now}; it was {had}")
         return ReadBack(True, f"container {name} may use {now} again")
 
     # Isolate
 
     def isolate(self, captured: Captured, mark: str) -> None:
-        with _there(captured) as (api, attrs):
-            networks.leave(api, attrs, captured["networks"])
+        with _inspect_existing(captured) as (api, attrs):
+            networks.disconnect_all(api, attrs, captured["networks"])
 
     def attached(self, captured: Captured) -> list[str]:
         """Returns the names of the networks that the container is on now."""
-        with _now(captured) as (_, attrs):
+        with _inspect_captured(captured) as (_, attrs):
             return sorted(attrs["NetworkSettings"]["Networks"]) if attrs else []
 
     def rejoin(self, captured: Captured, mark: str) -> None:
-        with _now(captured) as (api, attrs):
+        with _inspect_captured(captured) as (api, attrs):
             if attrs:
-                networks.join(api, attrs, captured["networks"])
+                networks.reconnect_all(api, attrs, captured["networks"])
 
     def rejoined(self, captured: Captured, mark: str) -> ReadBack:
+        """Verifies that the container is back on all its networks."""
         name = captured["name"]
-        with _now(captured) as (_, attrs):
+        with _inspect_captured(captured) as (_, attrs):
             if attrs is None:
                 return ReadBack(True, f"container {name} was removed")
-        if off := networks.missing(attrs, captured["networks"]):
+        if off := networks.unrestored_networks(attrs, captured["networks"]):
             return ReadBack(False, f"container {name} is not as it was on {join(off)}")
-        moved = networks.moved(attrs, captured["networks"])
+        moved = networks.describe_address_changes(attrs, captured["networks"])
         return ReadBack(True, "; ".join([f"container {name} is on its networks again", *moved]))
 
 
 @contextlib.contextmanager
-def _now(captured: Captured) -> Iterator[tuple[Any, containers.Attrs | None]]:
-    """The engine, and its `inspect` of the captured container; None where that was removed."""
+def _inspect_captured(captured: Captured) -> Iterator[tuple[Any, containers.Attrs | None]]:
+    """Yields the engine's API and the captured container's attributes, or None if it was removed."""
     with containers.engine(captured["engine"], ACT_TIMEOUT) as api:
         yield api, containers.inspect(api, captured["id"])
 
 
 @contextlib.contextmanager
-def _there(captured: Captured) -> Iterator[tuple[Any, containers.Attrs]]:
-    """As `_now`; raises Unreachable where the container was removed."""
-    with _now(captured) as (api, attrs):
+def _inspect_existing(captured: Captured) -> Iterator[tuple[Any, containers.Attrs]]:
+    """Yields the engine's API and the captured container's attributes. Raises Unreachable if it is gone."""
+    with _inspect_captured(captured) as (api, attrs):
         if attrs is None:
             raise Unreachable(f"Container {captured['name']} has just been removed.")
         yield api, attrs
 
 
 def _writable_groups(attrs: containers.Attrs) -> Captured:
-    """Empty where only the engine can change the limits: on another host, or for a mere member of the group docker."""
+    """Returns the container's control groups, or {} if it is remote or this user may not write them."""
     groups = group_limits.capture(group_limits.name_of(attrs["Id"], attrs["State"]["Pid"]))
     return groups if group_limits.are_writable(groups) else {}
 
 
-def _is_left_to_us(attrs: containers.Attrs) -> bool:
+def _is_unmanaged(attrs: containers.Attrs) -> bool:
     return not swarm.task_of(attrs) and not containers.manager_of(attrs)
 
 
-def _runs(api: Any, captured: Captured, attrs: containers.Attrs | None) -> ReadBack:
+def _check_running(api: Any, captured: Captured, attrs: containers.Attrs | None) -> ReadBack:
     if task := captured.get("task") or swarm.task_of(attrs):
-        return swarm.runs(api, captured, task, attrs)
-    return containers.runs(captured, attrs or containers.inspect(api, captured["name"]))
+        return swarm.check_running(api, captured, task, attrs)
+    return containers.check_running(captured, attrs or containers.inspect(api, captured["name"]))
 
 
-def _must_stay(api: Any, captured: Captured, *, graceful: bool) -> None:
+def _check_will_restart(api: Any, captured: Captured, *, graceful: bool) -> None:
     """Raises Refused where the container would not come back; `graceful` if it may end with exit code 0."""
     if why := captured["why_not_restart"]:
         raise Refused(why)
@@ -463,6 +492,5 @@ def _must_stay(api: Any, captured: Captured, *, graceful: bool) -> None:
         raise Refused(why)
 
 
-def _born_again(captured: Captured, attrs: containers.Attrs) -> bool:
-    """Whether the container was started again since it was captured."""
+def _was_restarted(captured: Captured, attrs: containers.Attrs) -> bool:
     return bool(attrs["State"]["StartedAt"] != captured["started_at"])

@@ -38,7 +38,7 @@ MANAGERS = {  # that replace a container of theirs, by one of its labels
 }
 Attrs = Mapping[str, Any]
 
-_told: dict[str, tuple[float, Attrs, str]] = {}
+_info_cache: dict[str, tuple[float, Attrs, str]] = {}
 _versions: dict[str, str] = {}  # of the API, by the address of the engine
 
 
@@ -60,7 +60,7 @@ def refuse_ssh(url: str) -> None:
 
 @contextmanager
 def engine(url: str, patience: float) -> Iterator[Any]:
-    """The API of the engine at `url`, for one piece of work; no answer of it may take `patience` seconds.
+    """Yields an API client for the Docker engine at `url`, with a timeout of `patience` seconds.
 
     Raises Unreachable where it does not answer, Refused where it says no, EngineError where it fails.
     """
@@ -75,7 +75,7 @@ def engine(url: str, patience: float) -> Iterator[Any]:
     # A run asks often, and an engine starts programs such as runc each time that it tells its version.
     client, version = None, _versions.get(url, "auto") if in_run.is_running() else "auto"
     try:
-        client = docker.APIClient(**_way(url), version=version, timeout=patience)
+        client = docker.APIClient(**_connection_arguments(url), version=version, timeout=patience)
         _versions[url] = client.api_version
         yield client
     except docker.errors.APIError as error:
@@ -83,18 +83,18 @@ def engine(url: str, patience: float) -> Iterator[Any]:
         raise kind(f"The Docker engine says: {error.explanation or error}") from None
     except requests.exceptions.Timeout:
         raise TimedOut(
-            f"The Docker engine{backend_errors.at(url)} did not answer within {patience:g} s.",
+            f"The Docker engine{backend_errors.at_url(url)} did not answer within {patience:g} s.",
             "Check whether it is overloaded.",
         ) from None
     except (docker.errors.DockerException, requests.exceptions.RequestException, OSError) as error:
-        raise _silent(url, error) from None
+        raise _build_unreachable_error(url, error) from None
     finally:
         if client is not None:
             client.close()
 
 
-def _way(url: str) -> dict[str, object]:
-    """How to reach `url`: with the certificates that the environment names for it, or else those of its context."""
+def _connection_arguments(url: str) -> dict[str, object]:
+    """Returns the client's address and TLS settings, from the environment or else the Docker context."""
     import docker
 
     if url == (os.environ.get("DOCKER_HOST") or USUAL) and "tls" in (named := docker.utils.kwargs_from_env()):
@@ -109,7 +109,7 @@ def _way(url: str) -> dict[str, object]:
         host = re.escape(urlsplit(url).hostname or "")
         warnings.filterwarnings("ignore", f"Unverified HTTPS request is being made to host '{host}'")
 
-    class OfContext(docker.tls.TLSConfig):  # type: ignore[misc]  # the library has no types
+    class ContextTLSConfig(docker.tls.TLSConfig):  # type: ignore[misc]  # the library has no types
         def configure_client(self, client: Any) -> None:
             """REQUESTS_CA_BUNDLE overrides the setting of a session, but not that of a request."""
             super().configure_client(client)
@@ -118,14 +118,14 @@ def _way(url: str) -> dict[str, object]:
                 pools = client.get_adapter("https://").poolmanager
                 pools.connection_pool_kw["ssl_context"] = make_tls_context(self.ca_cert)
 
-    return {"base_url": url, "tls": OfContext(**tls)}
+    return {"base_url": url, "tls": ContextTLSConfig(**tls)}
 
 
-def _silent(url: str, error: BaseException) -> Unreachable:
+def _build_unreachable_error(url: str, error: BaseException) -> Unreachable:
     text = str(error)
     if "timed out" in text.lower():
         return TimedOut(
-            f"The Docker engine{backend_errors.at(url)} is not responding.",
+            f"The Docker engine{backend_errors.at_url(url)} is not responding.",
             "Check whether it is overloaded.",
         )
     for sign, why in (
@@ -147,7 +147,7 @@ def _silent(url: str, error: BaseException) -> Unreachable:
     if url == USUAL and shutil.which("podman"):
         remedy += f" For Podman, run `systemctl{' --user' if os.geteuid() else ''} start podman.socket`."
     return Unreachable(
-        f"The Docker engine{backend_errors.at(url)} can't be reached: {backend_errors.quoted(text, url)}.",
+        f"The Docker engine{backend_errors.at_url(url)} can't be reached: {backend_errors.redact_host(text, url)}.",
         remedy,
     )
 
@@ -160,9 +160,9 @@ def _lacks_socket(url: str) -> bool:
         return True
 
 
-def about(url: str) -> tuple[Attrs, str]:
+def cached_info(url: str) -> tuple[Attrs, str]:
     """The engine's `info`, or why there is none; kept for INFO_MAX_AGE seconds."""
-    when, info, why = _told.get(url, (-INFO_MAX_AGE, {}, ""))
+    when, info, why = _info_cache.get(url, (-INFO_MAX_AGE, {}, ""))
     if time.monotonic() - when > INFO_MAX_AGE:
         info, why = {}, ""
         try:
@@ -170,12 +170,12 @@ def about(url: str) -> tuple[Attrs, str]:
                 info = api.info()
         except EngineError as error:
             why = str(error)
-        _told[url] = (time.monotonic(), info, why)
+        _info_cache[url] = (time.monotonic(), info, why)
     return info, why
 
 
 def is_rootless(url: str) -> bool:
-    return "name=rootless" in (about(url)[0].get("SecurityOptions") or [])
+    return "name=rootless" in (cached_info(url)[0].get("SecurityOptions") or [])
 
 
 def inspect(api: Any, name: str) -> Attrs | None:
@@ -183,23 +183,23 @@ def inspect(api: Any, name: str) -> Attrs | None:
     import docker
 
     try:
-        return _without_nulls(api.inspect_container(name))
+        return _fill_null_fields(api.inspect_container(name))
     except docker.errors.NotFound:
         return None
 
 
-def listed(api: Any, **which: object) -> list[Json]:
-    """The engine's list of containers. Each has at least one name."""
+def list_containers(api: Any, **which: object) -> list[Json]:
+    """Lists the engine's containers with missing fields filled in, so that each has a name."""
     empty: Json = {"Labels": {}, "Ports": [], "Command": "", "Image": ""}
     return [
-        _without_nulls(entry)
+        _fill_null_fields(entry)
         | {key: entry.get(key) or value for key, value in {**empty, "Names": [entry["Id"][:12]]}.items()}
         for entry in api.containers(**which) or []
     ]
 
 
-def _without_nulls(container: Attrs) -> Json:
-    """An engine may write an empty list or mapping as null, or leave it out."""
+def _fill_null_fields(container: Attrs) -> Json:
+    """Replaces the null or missing settings in an engine's answer with empty mappings."""
     settings = container.get("NetworkSettings") or {}
     networks = {name: network for name, network in (settings.get("Networks") or {}).items() if network}
     return {
@@ -211,24 +211,24 @@ def _without_nulls(container: Attrs) -> Json:
 
 def update(api: Any, id: str, resources: Mapping[str, int]) -> None:
     """Changes limits of a container by the names of the engine's API: the library does not know all of them."""
-    checked_answer(
+    check_response(
         api.post(f"{api.base_url}/v{api.api_version}/containers/{id}/update", json=dict(resources))
     )
 
 
 def connect_network(api: Any, id: str, network: str, settings: Mapping[str, object]) -> None:
-    """Takes the settings of an endpoint by the names of the engine's API: the library lacks `GwPriority`."""
+    """Connects a container to a network through the raw API, since the library lacks `GwPriority`."""
     url = f"{api.base_url}/v{api.api_version}/networks/{network}/connect"
-    checked_answer(api.post(url, json={"Container": id, "EndpointConfig": settings}, timeout=api.timeout))
+    check_response(api.post(url, json={"Container": id, "EndpointConfig": settings}, timeout=api.timeout))
 
 
 def stats(api: Any, id: str) -> Attrs:
     """The counters of a container, without the wait for a second reading: older libraries can't ask for that."""
     url = f"{api.base_url}/v{api.api_version}/containers/{id}/stats?stream=false&one-shot=true"
-    return dict(checked_answer(api.get(url, timeout=READ_TIMEOUT)).json())
+    return dict(check_response(api.get(url, timeout=READ_TIMEOUT)).json())
 
 
-def checked_answer(answer: Any) -> Any:
+def check_response(answer: Any) -> Any:
     import docker
     import requests
 
@@ -254,22 +254,22 @@ def pause(api: Any, id: str) -> None:
         time.sleep(0.1)
 
 
-def heeds(api: Any, attrs: Attrs, signal: int) -> bool:
-    """Whether a signal has an effect on the container: the first process of its own pids needs a handler for it.
+def reacts_to_signal(api: Any, attrs: Attrs, signal: int) -> bool:
+    """Returns whether a signal affects the container, whose pid 1 ignores those without a handler.
 
     Asks `ps` on the engine's host; True where that can't tell.
     """
     if signal == SIGKILL or attrs["HostConfig"].get("PidMode"):
         return True
     rows = _ps(api, attrs, "caught,blocked")
-    masks = rows.get(_first(rows, attrs), [])
+    masks = rows.get(_init_pid(rows, attrs), [])
     return not masks or any(int(mask[-8:], 16) >> (signal - 1) & 1 for mask in masks)
 
 
-def program(api: Any, attrs: Attrs, kind: str) -> str:
+def main_program_name(api: Any, attrs: Attrs, kind: str) -> str:
     """The name of the first process, or of the server that it only wraps; "" where `ps` can't tell."""
     rows, commands = _ps(api, attrs, "ppid,comm"), _ps(api, attrs, "args")
-    if (first := _first(rows, attrs)) not in rows:
+    if (first := _init_pid(rows, attrs)) not in rows:
         return ""
     processes = {
         pid: wrappers.Running(int(row[0]), row[-1], " ".join(commands.get(pid, ())))
@@ -278,7 +278,7 @@ def program(api: Any, attrs: Attrs, kind: str) -> str:
     return processes[wrappers.find_server(processes, first, kind)].name
 
 
-def _first(rows: dict[int, list[str]], attrs: Attrs) -> int:
+def _init_pid(rows: dict[int, list[str]], attrs: Attrs) -> int:
     """The pid of the container's first process in `rows`. Podman runs `ps` in the container's pid namespace."""
     is_shared = attrs["HostConfig"].get("PidMode") not in (None, "", "private")
     return 1 if 1 in rows and not is_shared else int(attrs["State"]["Pid"])
@@ -300,29 +300,29 @@ def name_of(attrs: Attrs) -> str:
 
 
 def is_up(attrs: Attrs) -> bool:
-    """An engine also calls a container running while it waits to restart it."""
+    """Returns whether the container runs. Docker also says "running" while it waits for a restart."""
     return bool(attrs["State"]["Running"] and not attrs["State"].get("Restarting"))
 
 
-def policy_of(attrs: Attrs) -> str:
+def restart_policy_of(attrs: Attrs) -> str:
     return (attrs["HostConfig"].get("RestartPolicy") or {}).get("Name") or "no"
 
 
 def manager_of(attrs: Attrs) -> str:
-    """One of MANAGERS; "" where none has created the container."""
+    """Returns the name of the orchestrator that created the container, or ""."""
     return next(
         (name for label, name in MANAGERS.items() if label in (attrs["Config"].get("Labels") or {})), ""
     )
 
 
 def describe(attrs: Attrs) -> str:
-    """`container web-1 (image nginx:local), pid 4711`."""
-    policy = policy_of(attrs)
+    """Returns a text such as `container web-1 (image nginx:local), pid 4711`."""
+    policy = restart_policy_of(attrs)
     by_itself = "" if policy == "no" else f", restart policy {policy}"
     return f"container {name_of(attrs)} (image {attrs['Config']['Image']}), pid {attrs['State']['Pid']}{by_itself}"
 
 
-def runs(captured: Mapping[str, Any], attrs: Attrs | None) -> ReadBack:
+def check_running(captured: Mapping[str, Any], attrs: Attrs | None) -> ReadBack:
     """Whether the captured container runs; `attrs` is it, or, if it was removed, another one of its name."""
     name = captured["name"]
     if attrs is None or (attrs["Id"] != captured["id"] and not attrs["State"]["Running"]):
@@ -349,7 +349,7 @@ def runs(captured: Mapping[str, Any], attrs: Attrs | None) -> ReadBack:
     return ReadBack(True, f"container {name} runs, pid {state['Pid']}{policy}", untouched)
 
 
-def surrounds(id: str, mounts: Path = Path("/proc/self/mountinfo")) -> bool:
+def hosts_this_process(id: str, mounts: Path = Path("/proc/self/mountinfo")) -> bool:
     """Whether this process runs in the container: its engine mounted files of it in our /etc."""
     try:
         lines = [line.split() for line in mounts.read_text().splitlines()]
@@ -359,19 +359,18 @@ def surrounds(id: str, mounts: Path = Path("/proc/self/mountinfo")) -> bool:
 
 
 def own_id(mounts: Path = Path("/proc/self/mountinfo")) -> str:
-    """The id of the container in which this process runs, by the same files; "" where there is none."""
+    """Returns the id of the container in which this process runs, or ""."""
     with suppress(OSError):
         if found := re.search(r"containers/([0-9a-f]{64})/\S+ /etc/", mounts.read_text()):
             return found[1]
     return ""
 
 
-def is_own(entry: Attrs) -> bool:
-    """Whether a container of `listed` is a part of chaosboard."""
-    return OWN_LABEL in entry["Labels"] or surrounds(entry["Id"])
+def is_part_of_chaosboard(entry: Attrs) -> bool:
+    return OWN_LABEL in entry["Labels"] or hosts_this_process(entry["Id"])
 
 
-def is_here(id: str, pid: int) -> bool:
+def is_on_this_host(id: str, pid: int) -> bool:
     """Whether `pid`, as an engine tells it, is the process of that container on this very host."""
     for table in ("cgroup", "mountinfo"):
         with suppress(OSError):

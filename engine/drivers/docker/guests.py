@@ -26,26 +26,26 @@ class Guest(TypedDict):
 
 
 def capture(api: Any, attrs: Attrs, url: str) -> list[Guest]:
-    """The running guests of a container, then theirs."""
-    running = _sharing(api, url)
+    """Returns the running containers that share this one's namespaces, directly or through another."""
+    running = _list_running_guests(api, url)
     reached = [attrs]
     for host in reached:  # which grows
         known = {container["Id"] for container in reached}
-        reached += [other for other in running if other["Id"] not in known and _joins(other, host)]
+        reached += [other for other in running if other["Id"] not in known and _shares_namespace(other, host)]
     return [
         {
             "id": guest["Id"],
             "name": containers.name_of(guest),
-            "hosts": [host["Id"] for host in reached if _joins(guest, host)],
+            "hosts": [host["Id"] for host in reached if _shares_namespace(guest, host)],
             "why_not_restart": _why_not_restart(guest, attrs, url),
         }
         for guest in reached[1:]
     ]
 
 
-def _sharing(api: Any, url: str) -> list[Attrs]:
-    """The running containers that are guests of any other. Only `inspect` tells, so the others are remembered."""
-    ids = [listed["Id"] for listed in containers.listed(api)]
+def _list_running_guests(api: Any, url: str) -> list[Attrs]:
+    """Returns the containers that share another's namespaces. Remembers the rest, to inspect each once."""
+    ids = [listed["Id"] for listed in containers.list_containers(api)]
     known = _alone.get(url, set())
     inspected = filter(None, (containers.inspect(api, id) for id in ids if id not in known))
     sharing = [attrs for attrs in inspected if any(_is_shared(attrs, mode) for mode in MODES)]
@@ -57,7 +57,7 @@ def _is_shared(attrs: Attrs, mode: str) -> bool:
     return str(attrs["HostConfig"].get(mode)).startswith("container:")
 
 
-def _joins(guest: Attrs, host: Attrs) -> bool:
+def _shares_namespace(guest: Attrs, host: Attrs) -> bool:
     ways = {f"container:{name}" for name in (host["Id"], containers.name_of(host))}
     return any(guest["HostConfig"].get(mode) in ways for mode in MODES)
 
@@ -77,23 +77,23 @@ def start(api: Any, guests: list[Guest]) -> None:
         try:
             if attrs and not attrs["State"]["Running"]:
                 api.start(guest["id"])
-            elif attrs and _is_stranded(api, guest, attrs):
+            elif attrs and _has_host_restarted(api, guest, attrs):
                 api.restart(guest["id"])
         except docker.errors.APIError:
             continue  # `read_back` names it, and the others still start
 
 
-def _is_stranded(api: Any, guest: Guest, attrs: Attrs) -> bool:
+def _has_host_restarted(api: Any, guest: Guest, attrs: Attrs) -> bool:
     hosts = filter(None, (containers.inspect(api, host) for host in guest["hosts"]))
-    return any(_started(host) > _started(attrs) for host in hosts)
+    return any(_start_time(host) > _start_time(attrs) for host in hosts)
 
 
-def _started(attrs: Attrs) -> datetime:
+def _start_time(attrs: Attrs) -> datetime:
     return datetime.fromisoformat(attrs["State"]["StartedAt"])
 
 
 def read_back(api: Any, guests: list[Guest], host: ReadBack) -> ReadBack:
-    """What was read back of the host, together with its guests."""
+    """Extends a container's rollback check to the containers that share its namespaces."""
     if not guests or not host.gone or host.untouched:
         return host
     if wrong := [f"{guest['name']} {why}" for guest in guests if (why := _why_not_works(api, guest))]:
@@ -107,4 +107,4 @@ def _why_not_works(api: Any, guest: Guest) -> str:
         return "was removed"
     if not containers.is_up(attrs):
         return f"is {attrs['State']['Status']}"
-    return "has lost the namespaces that it shared" if _is_stranded(api, guest, attrs) else ""
+    return "has lost the namespaces that it shared" if _has_host_restarted(api, guest, attrs) else ""

@@ -21,13 +21,13 @@ NAMES = ("NanoCpus", "CpuQuota", "CpuPeriod", "Memory", "MemorySwap")
 PERIOD = 100_000  # microseconds: the kernel's own, where none is set
 
 
-def of(attrs: Mapping[str, Any]) -> Limits:
-    """What the engine holds the container to; 0 where there is no limit."""
+def read_limits(attrs: Mapping[str, Any]) -> Limits:
+    """Returns the container's CPU and memory limits, with 0 for no limit."""
     return {name: attrs["HostConfig"].get(name) or 0 for name in NAMES}
 
 
 def controllers(info: Mapping[str, Any]) -> set[str]:
-    """Which of cpu and memory an engine can limit. With control groups v2, Podman denies the first although it can."""
+    """Returns which of cpu and memory the engine can limit. With cgroups v2, Podman wrongly denies cpu."""
     has = {
         "cpu": info.get("CpuCfsQuota") or info.get("CgroupVersion") == "2",
         "memory": info.get("MemoryLimit"),
@@ -35,24 +35,24 @@ def controllers(info: Mapping[str, Any]) -> set[str]:
     return {controller for controller, is_there in has.items() if is_there}
 
 
-def refuse_missing(url: str, groups: Captured, cpu: float | None, memory: int | None) -> None:
+def check_controllers(url: str, groups: Captured, cpu: float | None, memory: int | None) -> None:
     """Raises Refused where the container's `groups`, or without those its engine, can't limit what is asked."""
-    info = {} if groups else engine.about(url)[0]
+    info = {} if groups else engine.cached_info(url)[0]
     for controller, amount, what in (("cpu", cpu, "computing time"), ("memory", memory, "memory")):
         if amount is not None and (groups or info) and controller not in (groups or controllers(info)):
             raise Refused(
-                f"The Docker engine{backend_errors.at(url)} has no control group for {what}.",
+                f"The Docker engine{backend_errors.at_url(url)} has no control group for {what}.",
                 f"Enable the controller {controller}. For a rootless engine, add it to Delegate= of user@.service.",
             )
 
 
 def refuse_more(old: Limits, cpu: float | None, memory: int | None) -> None:
     """Raises Refused where the container has less than `cpu` processors or `memory` bytes already."""
-    group_limits.refuse_more(processors(old), old["Memory"] or None, cpu, memory)
+    group_limits.refuse_ineffective_limit(processors(old), old["Memory"] or None, cpu, memory)
 
 
-def lower(old: Limits, cpu: float | None, memory: int | None) -> Limits:
-    """What to tell an engine elsewhere. Raises Refused where it could not take the limit back."""
+def build_lowering_update(old: Limits, cpu: float | None, memory: int | None) -> Limits:
+    """Returns the API update that lowers the limits. Raises Refused if it could not be rolled back."""
     if (cpu is not None and processors(old) is None) or (memory is not None and old["Memory"] <= 0):
         raise Refused(
             "This container has no limit, and Docker can't remove one once it is set.",
@@ -69,16 +69,16 @@ def lower(old: Limits, cpu: float | None, memory: int | None) -> Limits:
     return wanted
 
 
-def former(old: Limits, now: Limits) -> Limits:
-    """What to tell the engine so that the limits `now` are the `old` ones again; nothing if they are."""
+def build_restoring_update(old: Limits, now: Limits) -> Limits:
+    """Returns the API update that restores the `old` limits, or {} if they are unchanged."""
     wanted = {
         name: old[name] for name in ("NanoCpus", "CpuQuota", "Memory") if old[name] not in (0, now[name])
     }
     return wanted | ({"MemorySwap": old["MemorySwap"]} if "Memory" in wanted else {})
 
 
-def show(cpu: float | None, memory: int | None) -> str:
-    """`0.5 processors and 64MiB of memory`."""
+def describe_limits(cpu: float | None, memory: int | None) -> str:
+    """Returns a text such as `0.5 processors and 64MiB of memory`."""
     return (
         f"{'all processors' if cpu is None else f'{cpu:g} processors'} and "
         f"{units.show(memory, 'size') if memory else 'all'} of memory"
@@ -94,8 +94,8 @@ def processors(limits: Limits) -> float | None:
 
 
 def usage(attrs: Mapping[str, Any], stats: Mapping[str, Any]) -> Usage:
-    """From the `stats` of an engine elsewhere. With control groups v2, they don't count the hits of the memory limit."""
-    now, memory = of(attrs), stats.get("memory_stats") or {}
+    """Converts a remote engine's `stats` to a Usage. With cgroups v2, they lack the memory limit's hits."""
+    now, memory = read_limits(attrs), stats.get("memory_stats") or {}
     waited = (stats.get("cpu_stats") or {}).get("throttling_data", {}).get("throttled_time", 0)  # nanoseconds
     return Usage(
         processors(now), now["Memory"] or None, waited / 1e9, memory.get("usage", 0), memory.get("failcnt", 0)

@@ -6,34 +6,37 @@ from datetime import datetime
 from typing import Any
 
 from engine.drivers import Life
-from engine.drivers.docker.engine import Attrs, is_here, is_up
+from engine.drivers.docker.engine import Attrs, is_on_this_host, is_up
 from engine.host.exits import exit_status
 from engine.runtime.clock import now_ns
 
 OOM_SPAN = 2 * 10**9  # ns between a kill and the exit that it causes; an earlier kill hit only a child
 
 
-def life(api: Any, attrs: Attrs, before: str) -> Life:
+def read_life(api: Any, attrs: Attrs, before: str) -> Life:
+    """Returns the container's current start, and its exits since the start time `before`."""
     now, pid = attrs["State"]["StartedAt"] if is_up(attrs) else "", attrs["State"]["Pid"]
-    exits = tuple(_exits(api, attrs, before, now)) if before not in ("", now) else ()
+    exits = tuple(_read_exits(api, attrs, before, now)) if before not in ("", now) else ()
     ended = ""
     if exits and exits[-1].status is not None:
         ended = f"{'out of memory, ' if exits[-1].out_of_memory else ''}exit code {exits[-1].status}"
-    if not (now and is_here(attrs["Id"], pid)):  # another host has its own clock
+    if not (now and is_on_this_host(attrs["Id"], pid)):  # another host has its own clock
         return Life(now, ended, exits=exits)
-    return Life(now, ended, max(time.time_ns() - _ns(now), 0) / 1e9, pid, exits)
+    return Life(now, ended, max(time.time_ns() - _iso_to_ns(now), 0) / 1e9, pid, exits)
 
 
-def _exits(api: Any, attrs: Attrs, before: str, now: str) -> Iterator[exit_status.Exit]:
-    """The exits from the life `before` up to the life `now`. The id of a life is the time of its start."""
-    clock = _ns(api.info()["SystemTime"])
+def _read_exits(api: Any, attrs: Attrs, before: str, now: str) -> Iterator[exit_status.Exit]:
+    """Yields the container's exits between two of its start times, from the engine's events."""
+    clock = _iso_to_ns(api.info()["SystemTime"])
     offset = now_ns() - clock
-    since, until = (f"{ns / 1e9:.6f}" for ns in (_ns(before), _ns(now) if now else clock))
+    since, until = (f"{ns / 1e9:.6f}" for ns in (_iso_to_ns(before), _iso_to_ns(now) if now else clock))
     wanted = {"container": attrs["Id"], "event": ["start", "die", "oom"]}
     events = list(api.events(since=since, until=until, filters=wanted, decode=True))
     starts, kills = ([e["timeNano"] for e in events if e["Action"] == action] for action in ("start", "oom"))
-    id = before if _ns(attrs["Created"]) <= _ns(before) else ""  # else that was a life of another container
-    started = _ns(before)
+    id = (
+        before if _iso_to_ns(attrs["Created"]) <= _iso_to_ns(before) else ""
+    )  # else that was a life of another container
+    started = _iso_to_ns(before)
     for event in events:
         at = event["timeNano"]
         if event["Action"] == "start":
@@ -50,5 +53,5 @@ def _exits(api: Any, attrs: Attrs, before: str, now: str) -> Iterator[exit_statu
             id = ""
 
 
-def _ns(iso: str) -> int:
+def _iso_to_ns(iso: str) -> int:
     return int(datetime.fromisoformat(iso).timestamp() * 1e9)

@@ -13,9 +13,9 @@ from engine.errors import Refused
 _HEADER = struct.Struct(">BxxxI")  # before each message of a container without a terminal: stream and length
 
 
-def follow(api: Any, attrs: containers.Attrs, url: str, stream: LogStream) -> None:
+def follow_output(api: Any, attrs: containers.Attrs, url: str, stream: LogStream) -> None:
     name, config = containers.name_of(attrs), attrs["Config"]
-    if refusals.why_not_foreign(attrs, url):
+    if refusals.why_protected(attrs, url):
         raise Refused(f"Container {name} is protected, so its log is not read.")
     if (attrs["HostConfig"].get("LogConfig") or {}).get("Type") == "none":
         raise Refused(f"Container {name} keeps no log.", "Start it with `--log-driver local`.")
@@ -29,8 +29,8 @@ def follow(api: Any, attrs: containers.Attrs, url: str, stream: LogStream) -> No
             stream=True,
             timeout=(containers.READ_TIMEOUT, None),
         )
-        split = lines_of if config.get("Tty") else _messages
-        stream.write_stamped(split(f"container {name}", stream.body(containers.checked_answer(answer).raw)))
+        split = lines_of if config.get("Tty") else _split_messages
+        stream.write_stamped(split(f"container {name}", stream.body(containers.check_response(answer).raw)))
 
     if stream.cursor is None:
         read(tail=1)
@@ -38,8 +38,8 @@ def follow(api: Any, attrs: containers.Attrs, url: str, stream: LogStream) -> No
     read(follow=1, tail=stream.history or CATCH_UP, since=since)
 
 
-def _messages(source: str, body: Iterable[bytes]) -> Iterator[tuple[str, bytes]]:
-    """stdout and stderr stay apart, so that a line of one does not split a traceback of the other."""
+def _split_messages(source: str, body: Iterable[bytes]) -> Iterator[tuple[str, bytes]]:
+    """Splits Docker's log stream into (source, message), so that stdout can't break up a traceback."""
     buffer = bytearray()
     for data in body:
         buffer += data

@@ -54,20 +54,20 @@ def _why_not_isolate(api: Any, attrs: Mapping[str, Any]) -> str:
         )
     guests = [
         guest["Names"][0].lstrip("/")
-        for guest in containers.listed(api)
+        for guest in containers.list_containers(api)
         if guest["HostConfig"].get("NetworkMode") == f"container:{attrs['Id']}"
     ]
     return f"shares its network with {', '.join(guests)}, which would be cut off too." if guests else ""
 
 
-def leave(api: Any, attrs: Mapping[str, Any], networks: list[Endpoint]) -> None:
+def disconnect_all(api: Any, attrs: Mapping[str, Any], networks: list[Endpoint]) -> None:
     present = _endpoints(attrs, networks)
     for endpoint in networks:
         if endpoint["network"] in present:
             api.disconnect_container_from_network(attrs["Id"], endpoint["network"])
 
 
-def join(api: Any, attrs: Mapping[str, Any], networks: list[Endpoint]) -> None:
+def reconnect_all(api: Any, attrs: Mapping[str, Any], networks: list[Endpoint]) -> None:
     """Connects the container to its networks again, with its old names and fixed addresses. Idempotent.
 
     An address that the engine had chosen is chosen by it again. If it were asked for, it would be fixed from then on, and
@@ -76,7 +76,7 @@ def join(api: Any, attrs: Mapping[str, Any], networks: list[Endpoint]) -> None:
     present = _endpoints(attrs, networks)
     for endpoint in networks:
         now = present.get(endpoint["network"])
-        if now is not None and _whole(endpoint, now):
+        if now is not None and _is_restored(endpoint, now):
             continue
         if now is not None:
             api.disconnect_container_from_network(attrs["Id"], endpoint["network"])
@@ -97,17 +97,17 @@ def _connect(api: Any, id: str, endpoint: Endpoint) -> None:
     )
 
 
-def missing(attrs: Mapping[str, Any], networks: list[Endpoint]) -> list[str]:
+def unrestored_networks(attrs: Mapping[str, Any], networks: list[Endpoint]) -> list[str]:
     """The names of networks that the container is not on, or not with its old names and fixed address."""
     present = _endpoints(attrs, networks)
     return [
         endpoint["name"]
         for endpoint in networks
-        if endpoint["network"] not in present or not _whole(endpoint, present[endpoint["network"]])
+        if endpoint["network"] not in present or not _is_restored(endpoint, present[endpoint["network"]])
     ]
 
 
-def moved(attrs: Mapping[str, Any], networks: list[Endpoint]) -> list[str]:
+def describe_address_changes(attrs: Mapping[str, Any], networks: list[Endpoint]) -> list[str]:
     """Changed addresses of the container, in words: `10.0.0.3 instead of 10.0.0.2 on shop`."""
     present = _endpoints(attrs, networks)
     pairs = [(before, present[before["network"]]) for before in networks if before["network"] in present]
@@ -118,7 +118,7 @@ def moved(attrs: Mapping[str, Any], networks: list[Endpoint]) -> list[str]:
     ]
 
 
-def _whole(before: Endpoint, now: Endpoint) -> bool:
+def _is_restored(before: Endpoint, now: Endpoint) -> bool:
     """Whether the endpoint has the names, the fixed addresses and the priority that it had."""
     return (
         set(before["aliases"]) <= set(now["aliases"])
@@ -151,6 +151,7 @@ def _endpoints(attrs: Mapping[str, Any], known: Sequence[Endpoint] = ()) -> dict
 
 
 def _own_mac(settings: Mapping[str, Any]) -> str:
+    """Returns the endpoint's MAC address, or "" if Docker derived it from the IP address."""
     octets = [f"{int(octet):02x}" for octet in settings["IPAddress"].split(".") if octet]
     mac = str(settings.get("MacAddress") or "")
     return "" if mac == ":".join(["02", "42", *octets]) else mac

@@ -12,7 +12,7 @@ from engine.drivers.docker.reach import Reach
 from engine.formats.json_object import Json
 from engine.formats.text import in_order, join
 from engine.parameters import param
-from engine.target import Node, is_place_name, nowhere
+from engine.target import Node, is_place_name, placeholder_address
 
 PROJECT = "com.docker.compose.project"
 SERVICE = "com.docker.compose.service"
@@ -42,24 +42,30 @@ class Containers(Selector):
         containers.refuse_ssh(self.base_url)
 
     def nodes(self, known: Sequence[Node]) -> tuple[Node, ...]:
-        """A label `zone` or `…/zone` gives the zone of a node. Its tags are its compose service and that zone."""
+        """Returns a node for each matching container, tagged with its compose service and `zone` label."""
         url = addresses.Engine(self.context, self.base_url).url()
         labels = [f"{key}={value}" for key, value in self.labels.items()]
         if self.project:
             labels.append(f"{PROJECT}={self.project}")
         with containers.engine(url, containers.READ_TIMEOUT) as api:
-            listed = containers.listed(api, all=True, filters={"label": labels})
+            listed = containers.list_containers(api, all=True, filters={"label": labels})
         chosen = [
-            c for c in swarm.present(listed) if self._is_meant(c["Labels"]) and not containers.is_own(c)
+            c
+            for c in swarm.drop_replaced_tasks(listed)
+            if self._matches_service(c["Labels"]) and not containers.is_part_of_chaosboard(c)
         ]
-        chosen = [c for c in chosen if c["State"] == "running" or not TEMPORARY.fullmatch(_name(c))]
+        chosen = [c for c in chosen if c["State"] == "running" or not TEMPORARY.fullmatch(_stable_name(c))]
         services = Counter(c["Labels"].get(SERVICE) for c in chosen)
         nodes, reach = [], Reach(url)
-        for container in sorted(chosen, key=lambda c: in_order(_name(c))):
+        for container in sorted(chosen, key=lambda c: in_order(_stable_name(c))):
             service = container["Labels"].get(SERVICE, "")
-            names = [_name(container), container["Id"][:12], *([service] if services[service] == 1 else [])]
-            names += _announced_hosts(known, _name(container), service)
-            nodes.append(self._node(container, reach, list(dict.fromkeys(filter(None, names)))))
+            names = [
+                _stable_name(container),
+                container["Id"][:12],
+                *([service] if services[service] == 1 else []),
+            ]
+            names += _announced_hosts(known, _stable_name(container), service)
+            nodes.append(self._build_node(container, reach, list(dict.fromkeys(filter(None, names)))))
         return tuple(nodes)
 
     def why_incomplete(self, found: Sequence[Node]) -> str:
@@ -68,17 +74,17 @@ class Containers(Selector):
         noun = "service" if len(lacking) == 1 else "services"
         return f"No container matches the compose {noun} {join(lacking)}." if lacking else ""
 
-    def _is_meant(self, labels: dict[str, str]) -> bool:
+    def _matches_service(self, labels: dict[str, str]) -> bool:
         return labels.get(ONE_OFF) != "True" and (not self.service or labels.get(SERVICE) in self.service)
 
-    def _node(self, container: Json, reach: Reach, names: list[str]) -> Node:
-        labels, name = container["Labels"], _name(container)
+    def _build_node(self, container: Json, reach: Reach, names: list[str]) -> Node:
+        labels, name = container["Labels"], _stable_name(container)
         runs = container["State"] in ("running", "paused")
         hosts = reach.addresses(container, self.port) if runs and self.port else []
         short = re.sub(f"^{re.escape(self.project)}[-_]", "", name) if self.project else name
         zones = [value for key, value in labels.items() if key.rpartition("/")[2] == "zone"]
         tags = [tag for tag in (labels.get(SERVICE), *zones) if tag and not re.search(r"[\s,]", tag)]
-        placeholder = nowhere(short, self.port) if self.port else ""
+        placeholder = placeholder_address(short, self.port) if self.port else ""
         driver = {"container": name, "context": self.context, "base_url": self.base_url}
         return Node(
             name=short,
@@ -98,8 +104,8 @@ def _announced_hosts(known: Sequence[Node], container: str, service: str) -> lis
     return [host for host in hosts if host != service and not CHANGING_HOST.fullmatch(host)]
 
 
-def _name(container: Json) -> str:
-    """A Swarm task is called after its slot, so that its replacement is the same node."""
+def _stable_name(container: Json) -> str:
+    """Returns the container's name, or a Swarm task's slot, so that its replacement is the same node."""
     if slot := swarm.slot_of(container["Labels"]):
         return slot
     names = [str(name).lstrip("/") for name in container["Names"]]

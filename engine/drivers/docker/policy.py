@@ -14,7 +14,7 @@ from signal import SIGKILL, Signals
 from typing import Any
 
 from engine.drivers.docker import engine as containers
-from engine.drivers.docker.engine import Attrs, policy_of
+from engine.drivers.docker.engine import Attrs, restart_policy_of
 from engine.drivers.shared.processes import wait_until
 from engine.host.processes import KILL_TIMEOUT, SIGNAL_TIMEOUT
 from engine.runtime.clock import now_ns
@@ -24,22 +24,22 @@ DELAY = 0.1  # seconds that an engine waits before its first restart
 
 
 def signal(api: Any, attrs: Attrs, captured: Captured, number: Signals) -> None:
-    """Returns when the engine has seen the container end, or when the container has not ended in time."""
+    """Signals the container, and waits a limited time for it to end. After a crash, it restarts as its policy says."""
     crash = not captured.get("keep_down")
-    if not crash and number != SIGKILL and policy_of(attrs) in ("always", "on-failure"):
+    if not crash and number != SIGKILL and restart_policy_of(attrs) in ("always", "on-failure"):
         api.update_container(attrs["Id"], restart_policy={"Name": "no"})
-    unseen = crash and (_by_pid(attrs, number) or _from_within(api, attrs, number))
+    unseen = crash and (_signal_by_pid(attrs, number) or _signal_from_shell(api, attrs, number))
     if not unseen:
-        captured["policy_off"] = policy_of(attrs) != "no"
+        captured["policy_off"] = restart_policy_of(attrs) != "no"
         api.kill(attrs["Id"], number.name)
     ended = wait_until(lambda: _has_ended(api, attrs), KILL_TIMEOUT if number == SIGKILL else SIGNAL_TIMEOUT)
-    if crash and ended and not unseen and _is_due(containers.inspect(api, attrs["Id"])):
+    if crash and ended and not unseen and _should_policy_restart(containers.inspect(api, attrs["Id"])):
         time.sleep(DELAY)
         api.start(attrs["Id"])
 
 
-def _by_pid(attrs: Attrs, number: Signals) -> bool:
-    """Whether the signal was sent to the first process of the container, on this host."""
+def _signal_by_pid(attrs: Attrs, number: Signals) -> bool:
+    """Signals the container's first process if it is on this host. Returns whether that worked."""
     pid = attrs["State"]["Pid"]
     with suppress(OSError):  # of another host or another user
         if attrs["Id"] in Path(f"/proc/{pid}/cgroup").read_text():
@@ -48,11 +48,11 @@ def _by_pid(attrs: Attrs, number: Signals) -> bool:
     return False
 
 
-def _from_within(api: Any, attrs: Attrs, number: Signals) -> bool:
-    """Whether a shell of the container has sent the signal. The kernel drops a SIGKILL from there."""
+def _signal_from_shell(api: Any, attrs: Attrs, number: Signals) -> bool:
+    """Signals pid 1 from a shell in the container, and returns whether it did. SIGKILL can't be sent so."""
     import docker
 
-    if number == SIGKILL or policy_of(attrs) == "no" or attrs["HostConfig"].get("PidMode"):
+    if number == SIGKILL or restart_policy_of(attrs) == "no" or attrs["HostConfig"].get("PidMode"):
         return False
     with suppress(docker.errors.APIError):
         shell = api.exec_create(attrs["Id"], ["sh", "-c", f"kill -s {number.name.removeprefix('SIG')} 1"])
@@ -67,12 +67,12 @@ def _has_ended(api: Any, before: Attrs) -> bool:
     return not now or not containers.is_up(now) or now["State"]["StartedAt"] != before["State"]["StartedAt"]
 
 
-def _is_due(attrs: Attrs | None) -> bool:
+def _should_policy_restart(attrs: Attrs | None) -> bool:
     """Whether the container has ended in a way after which its policy would start it."""
     if attrs is None or attrs["State"]["Running"]:
         return False
-    if policy_of(attrs) != "on-failure":
-        return policy_of(attrs) != "no"
+    if restart_policy_of(attrs) != "on-failure":
+        return restart_policy_of(attrs) != "no"
     most = attrs["HostConfig"]["RestartPolicy"].get("MaximumRetryCount")
     return attrs["State"]["ExitCode"] != 0 and (not most or attrs["RestartCount"] < most)
 
@@ -81,7 +81,7 @@ def start(api: Any, attrs: Attrs, captured: Captured) -> None:
     """Starts the container where it does not run, and leaves its policy in force. Idempotent."""
     state, off = attrs["State"], captured.get("policy_off")
     if not state["Running"]:
-        if off and not captured.get("keep_down") and _is_due(attrs):  # it took its time to end
+        if off and not captured.get("keep_down") and _should_policy_restart(attrs):  # it took its time to end
             now, ended = map(datetime.fromisoformat, (api.info()["SystemTime"], state["FinishedAt"]))
             captured["own_wait"] = max(0.0, (now - ended).total_seconds() - DELAY)
         api.start(attrs["Id"])
@@ -92,17 +92,17 @@ def start(api: Any, attrs: Attrs, captured: Captured) -> None:
 
 def restore(api: Any, attrs: Attrs, captured: Captured) -> None:
     """Gives back the policy that `signal` has taken away to keep the container down. Idempotent."""
-    if _is_taken(attrs, captured):
+    if _is_policy_disabled(attrs, captured):
         api.update_container(attrs["Id"], restart_policy=captured["policy"])
 
 
 def read_back(attrs: Attrs | None, captured: Captured, container: ReadBack) -> ReadBack:
-    """What was read back of the container, together with its policy and the wait for it."""
-    if container.gone and attrs and _is_taken(attrs, captured):
+    """Extends a container's rollback check to its restart policy, and adds the delay of its restart."""
+    if container.gone and attrs and _is_policy_disabled(attrs, captured):
         return replace(container, gone=False, text=f"{container.text}, but has no restart policy")
     return replace(container, own_wait=captured.get("own_wait", 0.0))
 
 
-def _is_taken(attrs: Attrs, captured: Captured) -> bool:
+def _is_policy_disabled(attrs: Attrs, captured: Captured) -> bool:
     had = (captured.get("policy") or {}).get("Name") or "no"
-    return bool(captured.get("keep_down")) and had != "no" and policy_of(attrs) == "no"
+    return bool(captured.get("keep_down")) and had != "no" and restart_policy_of(attrs) == "no"

@@ -23,7 +23,7 @@ ANY = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}
 
 
 class Reach:
-    """What this process reaches of the engine at `url`. A `container` is an entry of `containers.listed`."""
+    """Finds the addresses at which this process reaches the listed containers of one engine."""
 
     def __init__(self, url: str) -> None:
         self._url = url
@@ -34,35 +34,39 @@ class Reach:
 
         Addresses that seem out of reach come last: people may have a route to them.
         """
-        own = [join_address(host, port) for network in _networks(container) for host in _hosts(network)]
-        return list(dict.fromkeys([*self.direct(container, port), *self.published(container, port), *own]))
+        own = [
+            join_address(host, port) for network in _networks(container) for host in _ip_addresses(network)
+        ]
+        return list(
+            dict.fromkeys([*self.direct(container, port), *self.published_addresses(container, port), *own])
+        )
 
     def direct(self, container: Attrs, port: int) -> list[str]:
         """The addresses of the container itself that are in reach."""
         if container["HostConfig"].get("NetworkMode") == "host":
-            return [join_address(self._host(""), port)]
-        near = filter(self._is_near, _networks(container))
-        return [join_address(host, port) for network in near for host in _hosts(network)]
+            return [join_address(self._reachable_host(""), port)]
+        near = filter(self._is_attached_to, _networks(container))
+        return [join_address(host, port) for network in near for host in _ip_addresses(network)]
 
-    def published(self, container: Attrs, port: int) -> list[str]:
+    def published_addresses(self, container: Attrs, port: int) -> list[str]:
         bindings = [p for p in tcp_ports(container) if p["PrivatePort"] == port and p.get("PublicPort")]
         bindings.sort(key=lambda binding: ":" in (binding.get("IP") or ""))
-        return [join_address(self._host(p.get("IP") or ""), p["PublicPort"]) for p in bindings]
+        return [join_address(self._reachable_host(p.get("IP") or ""), p["PublicPort"]) for p in bindings]
 
     def why_not_at(self, container: Attrs, address: str) -> str:
         """Why an address of the container seems out of reach, and what to do; "" where it is in reach."""
         host, port = split_address(address)
         networks = container["NetworkSettings"]["Networks"]
-        far = [name for name, network in networks.items() if not self._is_near(network)]
+        far = [name for name, network in networks.items() if not self._is_attached_to(network)]
         if self._gateway and far and far == list(networks):
             joined = self.inside and "bridge" not in self.inside["NetworkSettings"]["Networks"]
             remedy = "" if joined else container_flags.remedy(container_flags.NETWORK)
             remedy = remedy or f"Start it with --network {far[0]}."
             return f"chaosboard's container is in another network. {remedy}"
-        if not any(host in _hosts(networks[name]) for name in far):
+        if not any(host in _ip_addresses(networks[name]) for name in far):
             return ""
         why = "This host is outside the container's network."
-        if published := self.published(container, port):
+        if published := self.published_addresses(container, port):
             return f"{why} Use the published port, {published[0]}."
         return f"{why} Publish port {port}, or run chaosboard in a container."
 
@@ -74,7 +78,7 @@ class Reach:
         with containers.engine(self._url, containers.READ_TIMEOUT) as api:
             return containers.inspect(api, id)
 
-    def _is_near(self, network: Attrs) -> bool:
+    def _is_attached_to(self, network: Attrs) -> bool:
         """Whether this process has an interface in the network. Another engine on this host may use the same subnet."""
         if self._engine.scheme != "unix":
             return False
@@ -90,13 +94,15 @@ class Reach:
         ]
         if not near or self.inside:
             return bool(near)
-        return (not network.get("Gateway") or network["Gateway"] in near) and not self._is_apart()
+        return (
+            not network.get("Gateway") or network["Gateway"] in near
+        ) and not self._has_isolated_networks()
 
-    def _is_apart(self) -> bool:
+    def _has_isolated_networks(self) -> bool:
         return containers.is_rootless(self._url) or self._is_desktop()
 
     def _is_desktop(self) -> bool:
-        info, _ = containers.about(self._url)
+        info, _ = containers.cached_info(self._url)
         return "Docker Desktop" in (info.get("OperatingSystem") or "")
 
     @cached_property
@@ -117,7 +123,7 @@ class Reach:
         networks = _networks(self.inside) if self.inside else []
         return next((n["Gateway"] for n in networks if n.get("IPAddress") in own and n.get("Gateway")), "")
 
-    def _host(self, bound: str) -> str:
+    def _reachable_host(self, bound: str) -> str:
         """Where this process reaches a port that the engine's host has bound to the address `bound`."""
         if self._engine.scheme != "unix":
             return self._engine.hostname or ""
@@ -127,10 +133,10 @@ class Reach:
         return DESKTOP_HOST if self._is_desktop() else self._gateway
 
 
-def within_networks(container: Attrs, port: int) -> list[str]:
-    """Where other containers reach what this one serves at `port`, which may be a published one."""
+def internal_addresses(container: Attrs, port: int) -> list[str]:
+    """Returns the addresses at which other containers reach `port`, which may be a published one."""
     inner = next((p["PrivatePort"] for p in tcp_ports(container) if p.get("PublicPort") == port), port)
-    return [join_address(host, inner) for network in _networks(container) for host in _hosts(network)]
+    return [join_address(host, inner) for network in _networks(container) for host in _ip_addresses(network)]
 
 
 def tcp_ports(container: Attrs) -> list[Attrs]:
@@ -141,5 +147,5 @@ def _networks(container: Attrs) -> list[Attrs]:
     return list(container["NetworkSettings"]["Networks"].values())
 
 
-def _hosts(network: Attrs) -> list[str]:
+def _ip_addresses(network: Attrs) -> list[str]:
     return [network[key] for key in ("IPAddress", "GlobalIPv6Address") if network.get(key)]

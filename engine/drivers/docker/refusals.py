@@ -3,7 +3,7 @@
 import os
 from urllib.parse import urlsplit
 
-from engine.drivers.docker.engine import OWN_LABEL, Attrs, manager_of, name_of, surrounds
+from engine.drivers.docker.engine import OWN_LABEL, Attrs, hosts_this_process, manager_of, name_of
 from engine.host import processes
 from engine.state import PART
 
@@ -13,7 +13,7 @@ SERVICES = ("REDIS_URL", "DATABASE_URL")
 def why_not_inject(attrs: Attrs, url: str) -> str:
     """Why no fault may be injected into the container now; "" where one may."""
     name, state = name_of(attrs), attrs["State"]
-    if why := why_not_foreign(attrs, url):
+    if why := why_protected(attrs, url):
         return f"Container {name} {why}"
     if state.get("Restarting"):
         return f"Container {name} is in a restart loop. Fix it first."
@@ -36,21 +36,21 @@ def why_not_restart(attrs: Attrs) -> str:
     )
 
 
-def why_not_foreign(attrs: Attrs, url: str) -> str:
-    """Why the container is no foreign one: chaosboard runs in it, or needs it; "" where it is."""
+def why_protected(attrs: Attrs, url: str) -> str:
+    """Returns how chaosboard runs in the container or depends on it, or "" if it does neither."""
     labels = attrs["Config"].get("Labels") or {}
     environ = attrs["Config"].get("Env") or []
     if OWN_LABEL in labels or any(variable.startswith(f"{PART}=") for variable in environ):
         return "is part of chaosboard."
-    if surrounds(attrs["Id"]):
+    if hosts_this_process(attrs["Id"]):
         return "runs chaosboard."
     for service in SERVICES:
-        if _serves(attrs, url, os.environ.get(service, "")):
+        if _serves_url(attrs, url, os.environ.get(service, "")):
             return f"serves the {service} of chaosboard."
     return ""
 
 
-def _serves(attrs: Attrs, url: str, service: str) -> bool:
+def _serves_url(attrs: Attrs, url: str, service: str) -> bool:
     try:
         parts = urlsplit(service)
         host, port = parts.hostname or "", parts.port
@@ -62,7 +62,7 @@ def _serves(attrs: Attrs, url: str, service: str) -> bool:
         return True
     engine = urlsplit(url)
     here = engine.scheme == "unix" and processes.is_local(host)
-    return bool(port) and (here or host == engine.hostname) and _answers_on(attrs, port or 0, here)
+    return bool(port) and (here or host == engine.hostname) and _serves_host_port(attrs, port or 0, here)
 
 
 def names_of(attrs: Attrs) -> set[str]:
@@ -74,8 +74,8 @@ def names_of(attrs: Attrs) -> set[str]:
     return names - {"", None}
 
 
-def _answers_on(attrs: Attrs, port: int, here: bool) -> bool:
-    """Whether the container is behind a port of the host on which its engine is; `here` is this host."""
+def _serves_host_port(attrs: Attrs, port: int, here: bool) -> bool:
+    """Returns whether the container serves a port of the engine's host. `here` means that is this host."""
     published = attrs["NetworkSettings"].get("Ports") or {}
     if any(binding["HostPort"] == str(port) for bindings in published.values() for binding in bindings or []):
         return True

@@ -8,7 +8,7 @@ from engine.host.resources import Counters
 PAUSE = 2.0  # seconds between two questions
 
 
-def counters(api: Any, attrs: engine.Attrs) -> Counters | None:
+def read_counters(api: Any, attrs: engine.Attrs) -> Counters | None:
     if not engine.is_up(attrs):
         return None
     stats = engine.stats(api, attrs["Id"])

@@ -15,7 +15,7 @@ SIGNALS = {str(int(one)) for one in (signal.SIGTERM, signal.SIGINT, signal.SIGQU
 
 
 def was_stopped(node: Node, exited_at: float) -> bool:
-    """`exited_at` is in epoch seconds. The engine keeps the events of a container also after its removal."""
+    """Returns whether Docker's events show a stop request before the exit at `exited_at` (epoch seconds)."""
     if node.control != "docker":
         return False
     engine = addresses.Engine(node.control_params.get("context", ""), node.control_params.get("base_url", ""))

@@ -34,8 +34,8 @@ def task_of(attrs: Attrs | None) -> Task | None:
     return {"id": labels[f"{LABEL}task.id"], "service": labels[f"{LABEL}service.id"], "slot": slot}
 
 
-def present(listed: list[Json]) -> list[Json]:
-    """Of a list of containers, those that are no tasks, and for each slot the one that runs or else the newest."""
+def drop_replaced_tasks(listed: list[Json]) -> list[Json]:
+    """Keeps the ordinary containers, and for each Swarm slot its running or else newest task."""
     by_slot = {
         slot_of(container["Labels"]) or container["Id"]: container
         for container in sorted(listed, key=lambda c: (c["State"] in ("running", "paused"), c["Created"]))
@@ -44,20 +44,22 @@ def present(listed: list[Json]) -> list[Json]:
 
 
 def find(api: Any, name: str) -> Attrs | None:
-    """As `containers.inspect`; the name of a slot, or of a task that was replaced, means the present task."""
+    """Inspects a container. The name of a Swarm slot or of a replaced task means the current task."""
     attrs = containers.inspect(api, name)
     task = task_of(attrs)
     if attrs and (attrs["State"]["Running"] or not task):
         return attrs
-    return _in_slot(api, task["slot"] if task else re.sub(r"\.[a-z0-9]{25}$", "", name)) or attrs
+    return _inspect_slot(api, task["slot"] if task else re.sub(r"\.[a-z0-9]{25}$", "", name)) or attrs
 
 
-def _in_slot(api: Any, slot: str) -> Attrs | None:
-    listed = present(containers.listed(api, all=True, filters={"label": f"{LABEL}task.id"}))
+def _inspect_slot(api: Any, slot: str) -> Attrs | None:
+    listed = drop_replaced_tasks(
+        containers.list_containers(api, all=True, filters={"label": f"{LABEL}task.id"})
+    )
     return next((containers.inspect(api, c["Id"]) for c in listed if slot_of(c["Labels"]) == slot), None)
 
 
-def _tasks(api: Any, task: Task) -> list[Json] | None:
+def _list_slot_tasks(api: Any, task: Task) -> list[Json] | None:
     """All tasks of the slot that Swarm remembers; None on a worker, which may not ask."""
     import docker
 
@@ -73,7 +75,7 @@ def _tasks(api: Any, task: Task) -> list[Json] | None:
 
 def why_not_replaced(api: Any, task: Task, *, graceful: bool = False) -> str:
     """Why Swarm would not replace the task after a crash, or after exit code 0; "" where it would or can't be asked."""
-    tasks = _tasks(api, task) or []
+    tasks = _list_slot_tasks(api, task) or []
     spec: Json = next((other["Spec"] for other in tasks if other["ID"] == task["id"]), {})
     policy = spec.get("RestartPolicy") or {}
     condition, most = policy.get("Condition"), policy.get("MaxAttempts")
@@ -87,14 +89,14 @@ def why_not_replaced(api: Any, task: Task, *, graceful: bool = False) -> str:
     return ""
 
 
-def runs(api: Any, captured: Mapping[str, Any], task: Task, attrs: Attrs | None) -> ReadBack:
+def check_running(api: Any, captured: Mapping[str, Any], task: Task, attrs: Attrs | None) -> ReadBack:
     """Whether the captured task or its replacement runs; `attrs` is the captured container."""
-    slot, tasks = task["slot"], _tasks(api, task)
+    slot, tasks = task["slot"], _list_slot_tasks(api, task)
     wanted = [other for other in tasks or [] if other["DesiredState"] in WANTED]
     if attrs and attrs["State"]["Running"] and (tasks is None or task["id"] in {t["ID"] for t in wanted}):
-        return containers.runs(captured, attrs)
+        return containers.check_running(captured, attrs)
     if tasks is None:
-        return _runs_here(api, task)
+        return _check_local_replacement(api, task)
     if not tasks:
         return ReadBack(True, f"{slot} was removed from its Swarm service meanwhile")
     if not wanted:
@@ -107,10 +109,10 @@ def runs(api: Any, captured: Mapping[str, Any], task: Task, attrs: Attrs | None)
     return ReadBack(False, f"the replacement of {slot} is {status['State']}{why}", returning=True)
 
 
-def _runs_here(api: Any, task: Task) -> ReadBack:
-    """What a worker sees: only a replacement on its own host."""
+def _check_local_replacement(api: Any, task: Task) -> ReadBack:
+    """Checks whether the task's replacement runs on this host, which is all that a Swarm worker sees."""
     slot = task["slot"]
-    if (now := _in_slot(api, slot)) and containers.is_up(now):
+    if (now := _inspect_slot(api, slot)) and containers.is_up(now):
         return ReadBack(True, f"Swarm replaced the task of {slot}, and the new one runs")
     coming = bool(now and now["State"]["Status"] == "created")
     advice = f"On a manager, check: docker service ps {slot.rpartition('.')[0]}"

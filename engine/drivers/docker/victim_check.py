@@ -17,12 +17,12 @@ from engine.target import Node
 REMEDY = "Correct the address, or use a selector."
 
 
-def why_not_node(api: Any, attrs: Attrs, url: str, node: Node) -> str:
+def why_wrong_container(api: Any, attrs: Attrs, url: str, node: Node) -> str:
     """Returns why another container or process serves the node's address, or "" if nothing contradicts it."""
     (host, port), name = node.own_endpoint, containers.name_of(attrs)
     if host in names_of(attrs) or node.absent:
         return ""
-    ips, listed = address_owners.ips_of(host), containers.listed(api)
+    ips, listed = address_owners.ips_of(host), containers.list_containers(api)
     if owners := [container for container in listed if _has_address(container, ips)]:
         if any(_shares_network(attrs, owner) for owner in owners):
             return ""
@@ -31,11 +31,11 @@ def why_not_node(api: Any, attrs: Attrs, url: str, node: Node) -> str:
     is_local = engine.scheme == "unix" and bool(address_owners.local_ips(host))
     if not (is_local or host == engine.hostname):
         return ""
-    if owners := _publishing(listed, ips, port):
+    if owners := _find_publishers(listed, ips, port):
         if any(_shares_network(attrs, owner) for owner in owners):
             return ""
         return f"{node.own_address} belongs to container {_name(owners[0])}, not to {name}. {REMEDY}"
-    if not (is_local and containers.is_here(attrs["Id"], pid := attrs["State"]["Pid"])):
+    if not (is_local and containers.is_on_this_host(attrs["Id"], pid := attrs["State"]["Pid"])):
         return ""
     if attrs["HostConfig"]["NetworkMode"] != "host":
         return victim_check.why_not_forwarded_to(node, f"container {name}")
@@ -48,7 +48,7 @@ def _has_address(container: Attrs, ips: Collection[str]) -> bool:
     return any(network.get(key) in ips for network in networks for key in ("IPAddress", "GlobalIPv6Address"))
 
 
-def _publishing(listed: list[Json], ips: Collection[str], port: int) -> list[Json]:
+def _find_publishers(listed: list[Json], ips: Collection[str], port: int) -> list[Json]:
     """Returns the containers that publish the port at one of these addresses, or at all addresses."""
     return [
         container

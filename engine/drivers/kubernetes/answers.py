@@ -77,11 +77,11 @@ class TooMany(Unreachable):
         self.reasons = reasons
 
 
-def status(error: Exception) -> int:
+def http_status(error: Exception) -> int:
     return int(getattr(error, "status", 0) or 0)
 
 
-def _answer(error: Exception) -> Object:
+def _error_body(error: Exception) -> Object:
     """The Status object that came with the error; empty where none came."""
     try:
         answer = json.loads(getattr(error, "body", None) or b"{}")
@@ -90,22 +90,22 @@ def _answer(error: Exception) -> Object:
     return answer if isinstance(answer, dict) else {}
 
 
-def pause(error: Exception, before: int) -> float:
+def retry_delay(error: Exception, before: int) -> float:
     asked = (getattr(error, "headers", None) or {}).get("Retry-After", "")
     return min(float(asked) if str(asked).isdecimal() else FIRST_PAUSE * 2**before, MAX_PAUSE)
 
 
-def in_words(error: Exception, host: str, method: str, place: Place, sub: str) -> EngineError:
-    """The error as one of this engine, in words."""
+def translate_error(error: Exception, host: str, method: str, place: Place, sub: str) -> EngineError:
+    """Converts an error of the Kubernetes client into an EngineError with a readable message."""
     from kubernetes.client import ApiException  # type: ignore[import-untyped]  # it has no types
     from urllib3.exceptions import HTTPError, ReadTimeoutError
 
-    code, answer = status(error), _answer(error)
+    code, answer = http_status(error), _error_body(error)
     if isinstance(error, HTTPError | ValueError | OSError) or (isinstance(error, ApiException) and not code):
         reason = str(getattr(error, "reason", "") or error).strip().splitlines()[-1]
         is_slow = isinstance(getattr(error, "reason", error), ReadTimeoutError)
         return (TimedOut if is_slow else Unreachable)(
-            f"The Kubernetes API{backend_errors.at(host)} did not answer: {backend_errors.quoted(reason, host)}.",
+            f"The Kubernetes API{backend_errors.at_url(host)} did not answer: {backend_errors.redact_host(reason, host)}.",
             "Check that it is up and reachable.",
         )
     if not isinstance(error, ApiException):
@@ -114,7 +114,7 @@ def in_words(error: Exception, host: str, method: str, place: Place, sub: str) -
     thing = f"{place.resource}/{sub}" if sub else place.resource
     if code == 401:
         return Unreachable(
-            f"The Kubernetes API{backend_errors.at(host)} does not accept the credentials.", "Renew them."
+            f"The Kubernetes API{backend_errors.at_url(host)} does not accept the credentials.", "Renew them."
         )
     if code == 403:
         verb = {"GET": "get" if place.name else "list", "POST": "create", "PUT": "update"}.get(
@@ -135,7 +135,7 @@ def in_words(error: Exception, host: str, method: str, place: Place, sub: str) -
         )
     if code >= 500:
         return Unreachable(
-            f"The Kubernetes API{backend_errors.at(host)} failed ({code}) on {place}: {said}.",
+            f"The Kubernetes API{backend_errors.at_url(host)} failed ({code}) on {place}: {said}.",
             "Try again later.",
         )
     known = {404: NotThere, 409: Conflict, 410: Gone, 400: Refused, 422: Refused}

@@ -20,9 +20,9 @@ from engine.drivers.kubernetes.answers import (
     Object,
     Place,
     TooMany,
-    in_words,
-    pause,
-    status,
+    http_status,
+    retry_delay,
+    translate_error,
 )
 from engine.drivers.kubernetes.client import connect
 from engine.drivers.kubernetes.contexts import Cluster
@@ -41,7 +41,7 @@ PAGE_SIZE = 500  # objects in one page of a list
 
 
 class Api:
-    """The arguments are those of the driver; all "" means: in-cluster, then ~/.kube/config.
+    """Calls one cluster's API server. Without arguments, it uses the surrounding cluster or ~/.kube/config.
 
     `quick` is for where somebody waits for a page: a cluster that does not answer is soon given up. A run ignores it.
     """
@@ -73,7 +73,10 @@ class Api:
         budget: bool = False,
         once: bool = False,
     ) -> Object:
-        """The answer. `budget`: a 429 for a disruption budget is final. With `once`, every error is.
+        """Sends a request with retries, and returns the JSON answer. `once` disables retries, and `budget` does so for a
+        disruption budget's 429.
+
+        Raises NotThere, Conflict, Gone, TooMany, Refused (403, 422) or Unreachable.
 
         Raises NotThere, Conflict, Gone, TooMany, Refused (403, 422) or Unreachable.
         """
@@ -84,18 +87,24 @@ class Api:
                 answer = self.send(method, path, body, query or {}, self._timeouts)
                 return dict(json.loads(answer.data))
             except Exception as error:
-                failure = in_words(error, self.host, method, place, sub)
+                failure = translate_error(error, self.host, method, place, sub)
                 final = budget and isinstance(failure, TooMany) and "DisruptionBudget" in failure.reasons
                 late = time.monotonic() - began > RETRY_WINDOW
-                if not left or late or final or not isinstance(failure, Unreachable) or status(error) == 401:
+                if (
+                    not left
+                    or late
+                    or final
+                    or not isinstance(failure, Unreachable)
+                    or http_status(error) == 401
+                ):
                     raise failure from None
-                time.sleep(pause(error, self._tries - 1 - left))
+                time.sleep(retry_delay(error, self._tries - 1 - left))
         raise AssertionError
 
     def send(
         self, method: str, path: str, body: Any, query: dict[str, object], timeout: Any, **how: Any
     ) -> Any:
-        """The answer of the library, unread; raises whatever the library raises."""
+        """Sends one request, and returns the unread response. The library's errors pass through."""
         kind = "merge-patch+json" if method == "PATCH" else "json"
         return self._client.request(
             method,
@@ -127,18 +136,19 @@ class Api:
             return None
 
     def every(self, place: Place, labels: str = "", fields: str = "") -> list[Object]:
+        """Lists all objects at `place` that match the label and field selectors."""
         return self.every_at(place, labels, fields)[0]
 
     def every_at(self, place: Place, labels: str = "", fields: str = "") -> tuple[list[Object], str]:
-        """All objects at `place`, read page by page, and the resource version from which a watch can start."""
+        """Returns all objects at `place`, and the resource version from which a watch can start."""
         query = {"labelSelector": labels, "fieldSelector": fields, "limit": PAGE_SIZE}
         query = {key: value for key, value in query.items() if value}
         for _ in range(MAX_CONFLICTS):
             with contextlib.suppress(Gone):  # the list expired while its pages were read: read it once more
-                return self._pages(place, query)
+                return self._read_pages(place, query)
         raise Unreachable(f"Can't list {place}: the list kept expiring while it was being read.")
 
-    def _pages(self, place: Place, query: dict[str, object]) -> tuple[list[Object], str]:
+    def _read_pages(self, place: Place, query: dict[str, object]) -> tuple[list[Object], str]:
         objects: list[Object] = []
         token = ""
         while True:
@@ -228,15 +238,15 @@ class Api:
                     if time.monotonic() > end:
                         return
             except Exception as error:
-                failure = in_words(error, self.host, "WATCH", place, "")
+                failure = translate_error(error, self.host, "WATCH", place, "")
                 if not isinstance(failure, Gone | Unreachable):
                     raise failure from None
-                time.sleep(min(pause(error, 0), max(0.0, end - time.monotonic())))
+                time.sleep(min(retry_delay(error, 0), max(0.0, end - time.monotonic())))
                 return  # the caller reads the list again
             time.sleep(WATCH_PAUSE)
 
     def may(self, verb: str, resource: str, namespace: str) -> bool:
-        """Whether these credentials may do it. `resource` may name a part: `pods/eviction`."""
+        """Returns whether the credentials allow the verb on a resource, such as `pods/eviction`."""
         name, _, sub = resource.partition("/")
         group = GROUPS.get(name, CHAOS_MESH).removeprefix("/apis/").rpartition("/")[0]
         what = {
@@ -256,16 +266,16 @@ class Api:
 
 
 def why_not_allowed(api: Api, wanted: Iterable[tuple[str, str, str]]) -> str:
-    """What these credentials may not do of `wanted` (verb, resource, namespace or "" for all); "" for nothing."""
+    """Returns a text that names the missing rights, or "". Each is (verb, resource, namespace or "")."""
     wanted = list(wanted)
     missing = [right for right in wanted if not api.may(*right)]
     if not missing:
         return ""
-    words = join([f"{verb} {what}{_where(what, namespace)}" for verb, what, namespace in missing])
+    words = join([f"{verb} {what}{_describe_scope(what, namespace)}" for verb, what, namespace in missing])
     return f"the credentials may not {words}. {chart.how_to_grant(missing, wanted)}."
 
 
-def _where(what: str, namespace: str) -> str:
+def _describe_scope(what: str, namespace: str) -> str:
     if namespace:
         return f" in namespace {namespace}"
     return "" if what == "nodes" else " in all namespaces"

@@ -15,30 +15,33 @@ FIRST, LONGEST = 10.0, 300.0  # seconds
 RESET_AFTER = 600.0  # seconds
 
 
-def longest(pod: Object, container: str) -> float:
+def max_restart_delay(pod: Object, container: str) -> float:
     """Returns the seconds that the next restart may wait. The count of restarts includes those before a reset."""
     status = containers.status(pod, container)
-    restarts, started = status.get("restartCount", 0), _time(status, "state", "running", "startedAt")
+    restarts, started = (
+        status.get("restartCount", 0),
+        _status_timestamp(status, "state", "running", "startedAt"),
+    )
     if not restarts or time.time() - started > RESET_AFTER:
         return 0.0
     return float(min(FIRST * 2 ** min(restarts - 1, 5), LONGEST))
 
 
-def note(pod: Object, delay: float) -> str:
+def describe_delay(pod: Object, delay: float) -> str:
     name = pod["metadata"]["name"]
     return (
         f"Kubernetes delays the restart of {name} by up to {seconds(delay)}, because of its recent restarts"
     )
 
 
-def waited(pod: Object, container: str) -> float:
+def last_restart_delay(pod: Object, container: str) -> float:
     """Returns the seconds between the container's last exit and its present start, or 0 if that was no back-off."""
     status = containers.status(pod, container)
-    ended = _time(status, "lastState", "terminated", "finishedAt")
-    down = _time(status, "state", "running", "startedAt") - ended
+    ended = _status_timestamp(status, "lastState", "terminated", "finishedAt")
+    down = _status_timestamp(status, "state", "running", "startedAt") - ended
     return down if ended and down >= FIRST else 0.0
 
 
-def _time(status: Object, which: str, state: str, field: str) -> float:
+def _status_timestamp(status: Object, which: str, state: str, field: str) -> float:
     text = ((status.get(which) or {}).get(state) or {}).get(field)
     return datetime.fromisoformat(text).timestamp() if text else 0.0

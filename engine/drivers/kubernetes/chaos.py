@@ -42,7 +42,7 @@ class _Group(Place):
 
 
 def capture(api: Api, pod: Object, resource: Mapping[str, Any], container: str) -> Captured:
-    """The resource to create, limited to `pod`; `resource` is {kind, spec} and maybe {metadata}."""
+    """Returns the Chaos Mesh `resource` ({kind, spec, metadata}) narrowed to one pod. Raises Refused."""
     kind, meta = str(resource["kind"]), pod["metadata"]
     if why := why_not_available(api, kind):
         raise Refused(f"{why[0].upper()}{why[1:]}.", "Install Chaos Mesh, or choose another fault.")
@@ -51,7 +51,7 @@ def capture(api: Api, pod: Object, resource: Mapping[str, Any], container: str) 
         raise Refused(f"{why[0].upper()}{why[1:]}.")
     spec = dict(resource.get("spec", {}))
     if kind == "NetworkChaos":
-        spec = peers.by_address(api, spec, pod)
+        spec = peers.replace_target_with_addresses(api, spec, pod)
     if kind not in WHOLE_POD and spec.get("action") not in WHOLE_POD and not spec.get("containerNames"):
         spec["containerNames"] = [container]  # Chaos Mesh would take the first, which may be a sidecar
     spec |= {"mode": "one", "selector": {"pods": {meta["namespace"]: [meta["name"]]}}}
@@ -62,7 +62,7 @@ def capture(api: Api, pod: Object, resource: Mapping[str, Any], container: str) 
 
 
 def _place(captured: Captured, mark: str = "") -> Place:
-    """The place of the resource of `mark`: its name is made of the mark, so that a second try creates no second one."""
+    """Returns the resource's API location. Its name contains the mark, so a retry creates no duplicate."""
     return Place(captured["kind"].lower(), captured["namespace"], f"chaosboard-{mark}" if mark else "")
 
 
@@ -87,20 +87,22 @@ def apply(api: Api, captured: Captured, mark: str, until: float) -> None:
         api.call("POST", _place(captured), body=body)
     except Conflict:
         present = api.get(_place(captured, mark))
-        if present and not _ours(present, mark):
+        if present and not _has_mark(present, mark):
             raise Refused(
                 f"A {captured['kind']} with this name already exists, and chaosboard did not create it."
             ) from None
-    if not api.wait(_place(captured, mark), lambda now: any(map(_injected, now)), min(INJECT_TIMEOUT, left)):
+    if not api.wait(
+        _place(captured, mark), lambda now: any(map(_is_injected, now)), min(INJECT_TIMEOUT, left)
+    ):
         why = _last_failure(api.get(_place(captured, mark)) or {})
         raise EngineError(f"Chaos Mesh did not inject the {captured['kind']} in time{why}.")
 
 
-def applied(api: Api, captured: Captured, mark: str) -> Effect:
+def measure_injection(api: Api, captured: Captured, mark: str) -> Effect:
     """Whether Chaos Mesh reports the fault as injected, into a pod that is still there to have it."""
     what, name = captured["kind"], captured["pod"]
     resource = api.get(_place(captured, mark))
-    if resource is None or not _ours(resource, mark) or not _injected(resource):
+    if resource is None or not _has_mark(resource, mark) or not _is_injected(resource):
         return Effect(False, f"Chaos Mesh had not injected the {what}")
     pod = api.get(Place("pods", captured["namespace"], name))
     if captured["spec"].get("action") != "pod-kill" and (
@@ -110,16 +112,16 @@ def applied(api: Api, captured: Captured, mark: str) -> Effect:
     return Effect(True, f"Chaos Mesh injected the {what} into {name}")
 
 
-def _ours(resource: Object, mark: str) -> bool:
+def _has_mark(resource: Object, mark: str) -> bool:
     labels = resource["metadata"].get("labels") or {}
     return all(labels.get(key) == value for key, value in marks.labels(mark).items())
 
 
-def _injected(resource: Object) -> bool:
-    return _condition(resource, "AllInjected")
+def _is_injected(resource: Object) -> bool:
+    return _has_condition(resource, "AllInjected")
 
 
-def _condition(resource: Object, name: str) -> bool:
+def _has_condition(resource: Object, name: str) -> bool:
     conditions = (resource.get("status") or {}).get("conditions") or []
     return any(c["type"] == name and c["status"] == "True" for c in conditions)
 
@@ -140,19 +142,19 @@ def withdraw(api: Api, captured: Captured, mark: str) -> None:
     """Deletes the resource where it carries our mark; Chaos Mesh then recovers the pod."""
     at = _place(captured, mark)
     resource = api.get(at)
-    if resource and _ours(resource, mark) and not resource["metadata"].get("deletionTimestamp"):
+    if resource and _has_mark(resource, mark) and not resource["metadata"].get("deletionTimestamp"):
         api.delete(at, resource["metadata"]["uid"])
 
 
-def withdrawn(api: Api, captured: Captured, mark: str) -> ReadBack:
+def verify_withdrawn(api: Api, captured: Captured, mark: str) -> ReadBack:
     at = _place(captured, mark)
     resource = api.get(at)
     what = f"{captured['kind']} {at.name}"
-    if resource is None or not _ours(resource, mark):
+    if resource is None or not _has_mark(resource, mark):
         return ReadBack(True, f"{what} is no longer in the cluster")
     recovered = (
         "Chaos Mesh says that all is recovered"
-        if _condition(resource, "AllRecovered")
+        if _has_condition(resource, "AllRecovered")
         else "not all is recovered"
     )
     finalizers = resource["metadata"].get("finalizers") or []

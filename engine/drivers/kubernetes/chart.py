@@ -35,13 +35,13 @@ VALUES: dict[str, dict[str, tuple[str, ...]]] = {
 
 def how_to_grant(missing: Sequence[Right], wanted: Sequence[Right] = ()) -> str:
     """Returns the remedy for the `missing` rights, without a final period. `wanted` are all that the task needs."""
-    settings = dict.fromkeys(_setting(right, wanted) for right in missing)
+    settings = dict.fromkeys(_helm_setting_for(right, wanted) for right in missing)
     by_hand = "Grant it with a Role or ClusterRole"
     return by_hand if "" in settings else f"{by_hand}, or with {' and '.join(settings)} in the Helm chart"
 
 
-def _setting(right: Right, wanted: Sequence[Right]) -> str:
-    """Of several values that have the right, the one that grants most of `wanted` is chosen."""
+def _helm_setting_for(right: Right, wanted: Sequence[Right]) -> str:
+    """Returns the Helm setting that grants `right` and most of `wanted`, or "" if there is none."""
     verb, resource, namespace = right
     if not namespace and resource != "nodes":
         return ""

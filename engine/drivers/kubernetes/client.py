@@ -20,7 +20,7 @@ def is_configured() -> bool:
 
 
 def connect(cluster: Cluster) -> Any:
-    """A client. If `cluster` names its server, it is never a client of another one. Raises EngineError.
+    """Returns an API client, only ever for the server that `cluster` names. Raises EngineError.
 
     A run keeps its client when the kubeconfig file loses the cluster, so that it can still roll back.
     """
@@ -40,7 +40,7 @@ def connect(cluster: Cluster) -> Any:
 
 
 def _connect(kubeconfig: str, context: str) -> Any:
-    """Without both, connects to the cluster in which this code runs, else by ~/.kube/config."""
+    """Connects by a kubeconfig file and context, or else to the surrounding cluster or ~/.kube/config."""
     files = Cluster(kubeconfig).files
     existing = list(filter(os.path.exists, files.split(os.pathsep)))
     # Without a cluster, the client is not needed.
@@ -93,7 +93,7 @@ def _make_client(files: str, context: str, changed: tuple[int, ...]) -> Any:
 
 
 def _load_kubeconfig(files: str, context: str, settings: Any) -> None:
-    """Adds what kubectl does and the library doesn't: it uses `proxy-url`, and fails with its login plug-in."""
+    """Loads a context as kubectl does: it honors `proxy-url`, and fails if the login plug-in fails."""
     from kubernetes import config
     from urllib3.util import make_headers, parse_url
 

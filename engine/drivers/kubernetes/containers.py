@@ -18,7 +18,7 @@ HELPER = re.compile(
 )
 
 
-def application(pod: Object, named: str = "", port: int = 0) -> str:
+def target_container(pod: Object, named: str = "", port: int = 0) -> str:
     """The name of the container that faults hit. Raises Refused where the pod has none that is so `named`.
 
     Without a name it is the one with the port, else the default of kubectl, else the first that is no known sidecar.
@@ -32,19 +32,21 @@ def application(pod: Object, named: str = "", port: int = 0) -> str:
         if named not in known:
             raise Refused(f"The pod {pod['metadata']['name']} has no container {named}, only {join(known)}.")
         return named
-    serving = [one["name"] for one in containers if port in ports(one) and not is_injected(one["name"])]
+    serving = [
+        one["name"] for one in containers if port in ports(one) and not is_injected_sidecar(one["name"])
+    ]
     default = (pod["metadata"].get("annotations") or {}).get(DEFAULT)
     candidates = serving or names
     return str(default) if default in candidates else min(candidates, key=sidecars_last)
 
 
-def is_injected(name: str) -> bool:
+def is_injected_sidecar(name: str) -> bool:
     return bool(INJECTED.fullmatch(name))
 
 
 def sidecars_last(name: str) -> tuple[bool, bool]:
     """A sort key for names of containers."""
-    return is_injected(name), bool(HELPER.fullmatch(name))
+    return is_injected_sidecar(name), bool(HELPER.fullmatch(name))
 
 
 def ports(container: Object) -> list[int]:

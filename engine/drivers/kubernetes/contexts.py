@@ -65,21 +65,23 @@ class Cluster:
         paths = filter(None, listed.split(os.pathsep))
         return os.pathsep.join(os.path.abspath(os.path.expanduser(path)) for path in paths)
 
-    def resolved(self) -> "Cluster":
+    def resolve_context(self) -> "Cluster":
         """Fills in what was left to the current context. Raises Unreachable if the context is missing or has changed."""
-        found = self._chosen()
+        found = self._select_context()
         fingerprint = self.ca_fingerprint or next(iter(found.fingerprints), "")[:16]
         return replace(self, context=found.name, server=found.server, ca_fingerprint=fingerprint)
 
     def for_rollback(self) -> "Cluster":
-        """Also names the files, since the process that rolls back may have another KUBECONFIG. Raises Unreachable."""
-        resolved = self.resolved()
+        """Returns the cluster with its kubeconfig paths, since a rollback may see another KUBECONFIG. Raises Unreachable."""
+        resolved = self.resolve_context()
         return replace(resolved, kubeconfig=self.files) if resolved.context else resolved
 
     def usable_context(self) -> Context:
         """The named context or, if that has changed, another one of the same cluster. Raises Unreachable."""
-        fitting = sorted(filter(self._fits, self._contexts()), key=lambda one: one.name != self.context)
-        return fitting[0] if fitting else self._chosen()
+        fitting = sorted(
+            filter(self._matches_server_and_ca, self._contexts()), key=lambda one: one.name != self.context
+        )
+        return fitting[0] if fitting else self._select_context()
 
     def default_namespace(self) -> str:
         """Returns the namespace that kubectl uses without `-n`."""
@@ -88,10 +90,10 @@ class Cluster:
             return str(config.contexts[self.context or config.current]["namespace"])
         return "default"
 
-    def _chosen(self) -> Context:
+    def _select_context(self) -> Context:
         contexts = self._contexts()
         if self.server and not self.context:
-            if found := next(filter(self._fits, contexts), None):
+            if found := next(filter(self._matches_server_and_ca, contexts), None):
                 return found
             raise Unreachable("No Kubernetes context points to the cluster of this service.", UPDATE)
         is_inside = any(not one.file for one in contexts)
@@ -102,30 +104,30 @@ class Cluster:
             raise Unreachable("No Kubernetes context is selected.", "Run `kubectl config use-context NAME`.")
         if found is None:
             raise Unreachable(f"The Kubernetes context “{name}” is missing or unreadable.", UPDATE)
-        if not self._fits(found):
+        if not self._matches_server_and_ca(found):
             raise Unreachable(f"The Kubernetes context “{name}” now points to another cluster.", UPDATE)
         return found
 
-    def _fits(self, context: Context) -> bool:
+    def _matches_server_and_ca(self, context: Context) -> bool:
         wanted = self.ca_fingerprint.replace(":", "").lower()
         has_authority = not wanted or any(one.startswith(wanted) for one in context.fingerprints)
         return has_authority and self.server.rstrip("/") in ("", context.server)
 
     def _contexts(self) -> list[Context]:
-        """The default comes first."""
-        return [*(() if self.kubeconfig else _of_account()), *_in_files(self.files)]
+        """Returns all usable contexts, with the default first."""
+        return [*(() if self.kubeconfig else _service_account_contexts()), *_contexts_in_files(self.files)]
 
 
-def choose(context: str) -> None:
-    """Makes it the context of this process. Raises Unreachable if it is unknown, so that no other one is used."""
+def use_context(context: str) -> None:
+    """Sets this process's Kubernetes context. Raises Unreachable if it is unknown, so no other is used."""
     try:
-        Cluster(context=context).resolved()
+        Cluster(context=context).resolve_context()
     except Unreachable as error:
         raise Unreachable(error.message, "Choose one from `kubectl config get-contexts`.") from None
     os.environ[CHOSEN] = context
 
 
-def _of_account() -> list[Context]:
+def _service_account_contexts() -> list[Context]:
     host, port = os.environ.get(IN_CLUSTER), os.environ.get("KUBERNETES_SERVICE_PORT")
     with suppress(OSError, ValueError):
         if host and port and (ACCOUNT / "token").exists():
@@ -134,8 +136,8 @@ def _of_account() -> list[Context]:
     return []
 
 
-def _in_files(files: str) -> list[Context]:
-    """Skips the contexts that can't be read."""
+def _contexts_in_files(files: str) -> list[Context]:
+    """Returns the readable contexts of the kubeconfig files, with the current one first."""
     config, found = read_kubeconfig(files), []
     for name, context in config.contexts.items():
         with suppress(OSError, *_MALFORMED):
@@ -152,7 +154,7 @@ def read_kubeconfig(files: str) -> Kubeconfig:
     current = ""
     merged: dict[str, dict[str, Any]] = {"context": {}, "cluster": {}, "user": {}}
     for file in map(Path, files.split(os.pathsep)):
-        config = _read(file)
+        config = _read_yaml_or_empty(file)
         current = current or str(config.get("current-context") or "")
         for section, named in merged.items():
             with suppress(*_MALFORMED):
@@ -166,15 +168,15 @@ def _fingerprints(bundle: bytes) -> tuple[str, ...]:
     return tuple(hashlib.sha256(base64.b64decode(one)).hexdigest() for one in _CERTIFICATE.findall(bundle))
 
 
-def _read(file: Path) -> dict[str, Any]:
+def _read_yaml_or_empty(file: Path) -> dict[str, Any]:
     with suppress(OSError, ValueError):
         if file.is_file():
-            return _parsed(file.read_bytes())
+            return _parse_yaml(file.read_bytes())
     return {}
 
 
 @functools.lru_cache(maxsize=16)
-def _parsed(text: bytes) -> dict[str, Any]:
+def _parse_yaml(text: bytes) -> dict[str, Any]:
     import yaml
 
     with suppress(yaml.YAMLError, *_MALFORMED):

@@ -26,19 +26,19 @@ def prepare(inside: RemoteDriver, captured: Captured) -> None:
 def signal(api: Api, inside: RemoteDriver, captured: Captured, name: str) -> None:
     """Signals the captured container, never its successor, and waits until the cluster has noticed its end."""
 
-    def ended() -> bool:
-        return not coming_back.is_untouched(coming_back.living(api, captured), captured)
+    def has_ended() -> bool:
+        return not coming_back.is_untouched(coming_back.find_live_pod(api, captured), captured)
 
     timeout = KILL_TIMEOUT if name == "KILL" else REPORT_TIMEOUT
     inside.connect()  # at once, unless `prepare` was left out
-    if ended():
+    if has_ended():
         raise Unreachable(f"The container of pod {captured['pod']} ended before the fault.", "Try again.")
     try:
         inside.ask({"do": "signal", "node": inside.remote_node(_node(captured)), "signal": name})
     except Unreachable:  # an ephemeral container ends with the one that it kills, and may not answer
-        if not wait_until(ended, timeout, POLL_INTERVAL):
+        if not wait_until(has_ended, timeout, POLL_INTERVAL):
             raise
-    wait_until(ended, timeout, POLL_INTERVAL)
+    wait_until(has_ended, timeout, POLL_INTERVAL)
 
 
 def _node(captured: Captured) -> Node:

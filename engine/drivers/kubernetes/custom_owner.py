@@ -26,6 +26,7 @@ class CustomOwner:
 
     @classmethod
     def of(cls, node: Node, resource: str) -> Self | None:
+        """Returns the custom resource that controls the node's pod, or None if it has no such owner."""
         if not isinstance(driver := control(node), Kubernetes):
             return None
         cluster = asdict(driver.cluster.for_rollback())

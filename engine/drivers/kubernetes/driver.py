@@ -53,7 +53,7 @@ from engine.target import Node
 from engine.target.capabilities import Captured, Effect, ReadBack
 
 ANSWER_MAX_AGE = 10.0  # seconds for which `why_not_offered` is kept: a page asks it for many nodes at once
-_known: dict[tuple[Any, ...], tuple[float, str]] = {}
+_why_not_offered_cache: dict[tuple[Any, ...], tuple[float, str]] = {}
 
 
 @dataclass(frozen=True)
@@ -102,10 +102,10 @@ class Kubernetes(Driver):
             raise ValueError("needs a namespace; the usual one is called default")
 
     def others(self) -> list[tuple[str, Driver]]:
-        inside = self._inside(self.container)
+        inside = self._in_pod_driver(self.container)
         return [("agent" if self.agent else "ephemeral", inside)] if inside else []
 
-    def _inside(self, container: str) -> RemoteDriver | None:
+    def _in_pod_driver(self, container: str) -> RemoteDriver | None:
         """The driver that reaches the processes of the container, if there is one."""
         local: Json = {"pod": {"pod": self.pod, "namespace": self.namespace, "container": container}}
         if self.agent:
@@ -122,7 +122,7 @@ class Kubernetes(Driver):
         return Api(**vars(self.cluster), quick=quick)
 
     def _api_of(self, captured: Captured) -> Api:
-        """The cluster of a fault, whatever the context is now. Records of earlier versions don't name it."""
+        """Returns a client for the cluster that the fault was injected into. Old records use the driver's."""
         try:
             return Api(**captured.get("cluster", vars(self.cluster)))
         except Unreachable as error:  # updating the service would not help a rollback
@@ -132,18 +132,17 @@ class Kubernetes(Driver):
             ) from None
 
     def _capture(self, node: Node, read: Callable[[Api, Object], Captured]) -> Captured:
-        """What `read` returns for the node's pod, with the cluster."""
+        """Calls `read` on the node's pod, and adds the cluster to its result for the rollback."""
         cluster = asdict(self.cluster.for_rollback())
         api = Api(**cluster)
-        return {**read(api, self._victim(api, node)), "cluster": cluster}
+        return {**read(api, self._find_injectable_pod(api, node)), "cluster": cluster}
 
     def find_pod(self, api: Api, node: Node) -> Object:
         if not (self.pod or self.selector or self.workload):
             return pods.find(api, self.namespace, node.name, "", "", 0)
         return pods.find(api, self.namespace, self.pod, self.selector, self.workload, self.index)
 
-    def _victim(self, api: Api, node: Node) -> Object:
-        """The pod, where a fault may be injected into it; raises Refused or Unreachable."""
+    def _find_injectable_pod(self, api: Api, node: Node) -> Object:
         if why := pods.why_not_namespace(self.namespace):
             raise Refused(why)
         pod = self.find_pod(api, node)
@@ -152,7 +151,7 @@ class Kubernetes(Driver):
         return pod
 
     def _container(self, pod: Object, node: Node) -> str:
-        return containers.application(pod, self.container, node.own_endpoint[1])
+        return containers.target_container(pod, self.container, node.own_endpoint[1])
 
     def called_at(self, node: Node) -> list[str]:
         api = self._api(quick=True)
@@ -161,6 +160,7 @@ class Kubernetes(Driver):
         )
 
     def pinned(self, node: Node) -> Node:
+        """Returns the node with its container and cluster spelled out, so that a rollback finds them."""
         container = self._container(self.find_pod(self._api(), node), node)
         chosen = {"container": container, **vars(self.cluster.for_rollback())}
         return replace(node, control_params=node.control_params | chosen)
@@ -168,8 +168,8 @@ class Kubernetes(Driver):
     def why_not_inject(self, node: Node) -> str:
         try:
             api = self._api(quick=True)
-            self.cluster.resolved()  # refuses a changed context, even if another one leads to the cluster
-            pod = self._victim(api, node)
+            self.cluster.resolve_context()  # refuses a changed context, even if another one leads to the cluster
+            pod = self._find_injectable_pod(api, node)
             self._container(pod, node)
             return victim_check.why_not_at(api, pod, node.own_endpoint[0])
         except EngineError as error:
@@ -184,33 +184,33 @@ class Kubernetes(Driver):
 
     def footprint(self, node: Node) -> Footprint:
         api = self._api(quick=True)
-        return footprints.of_pod(api, self.find_pod(api, node), node.port)
+        return footprints.pod_footprint(api, self.find_pod(api, node), node.port)
 
     def life(self, node: Node, before: str) -> Life | None:
-        return pods.life(self.find_pod(self._api(quick=True), node), before)
+        return pods.read_life(self.find_pod(self._api(quick=True), node), before)
 
     def _resource_source(self, node: Node) -> _resources.Source | None:
         def read() -> _resources.Counters:
             api = self._api(quick=True)
             pod = self.find_pod(api, node)
-            return resources.counters(api, pod, self._container(pod, node))
+            return resources.read_counters(api, pod, self._container(pod, node))
 
         return _resources.Source(read, resources.PAUSE)
 
     def local_pids(self, node: Node) -> list[int]:
         """The processes of the application's container; empty unless the pod runs on this host."""
-        pod = self._victim(self._api(quick=True), node)
+        pod = self._find_injectable_pod(self._api(quick=True), node)
         id = containers.running_id(pod, self._container(pod, node))
         return pids_in(id) if re.fullmatch(r"[0-9a-f]{64}", id) else []
 
     def follow_logs(self, node: Node, stream: LogStream) -> None:
         api = self._api(quick=True)
         pod = self.find_pod(api, node)
-        logs.follow(api, pod, self._container(pod, node), stream)
+        logs.follow_container_log(api, pod, self._container(pod, node), stream)
 
     def events(self, node: Node) -> list[events.PodEvent]:
         api = self._api(quick=True)
-        return events.of_pod(api, self.find_pod(api, node))
+        return events.list_pod_events(api, self.find_pod(api, node))
 
     def liveness_probe(self, node: Node) -> Json:
         pod = self.find_pod(self._api(quick=True), node)
@@ -229,6 +229,7 @@ class Kubernetes(Driver):
             return True
 
     def remedy_for(self, capabilities: Sequence[type]) -> str:
+        """Returns how to enable faults inside pods, if that would provide the capabilities, or ""."""
         inside = [cls for name, cls in REGISTRY.list_for_kind() if name == "pod" or "pod" in cls.beside]
         if self.agent or self.image or not any(all(issubclass(d, c) for c in capabilities) for d in inside):
             return ""
@@ -239,7 +240,7 @@ class Kubernetes(Driver):
             pod = self.find_pod(self._api(quick=True), node)
         except pods.NoPod as error:
             return not_running(uncapitalize(error.message).rstrip("."))
-        if pods.ending(pod):
+        if pods.is_ending(pod):
             return not_running("the pod is ending")
         if not containers.running_id(pod, self._container(pod, node)):
             return not_running(pods.why_not_ready(pod))
@@ -249,10 +250,10 @@ class Kubernetes(Driver):
         if extras.to_install(["kubernetes"]):  # the run asks, once it has installed the client
             return ""
         key = (self.cluster, self.namespace, self.workload.partition("/")[0], capability)
-        asked, why = _known.get(key, (-ANSWER_MAX_AGE, ""))
+        asked, why = _why_not_offered_cache.get(key, (-ANSWER_MAX_AGE, ""))
         if time.monotonic() - asked > ANSWER_MAX_AGE:
             why = self._ask_why_not_offered(capability)
-            _known[key] = (time.monotonic(), why)
+            _why_not_offered_cache[key] = (time.monotonic(), why)
         return why
 
     def _ask_why_not_offered(self, capability: type) -> str:
@@ -290,22 +291,22 @@ class Kubernetes(Driver):
         return "" if self.agent or self.image else "pod deleted"
 
     def prepare_signal(self, captured: Captured, signal: str) -> None:
-        if inside := self._inside(captured["container"]):
+        if inside := self._in_pod_driver(captured["container"]):
             crash.prepare(inside, captured)
         else:
             coming_back.refuse_signal(signal)
 
     def signal(self, captured: Captured, signal: str) -> None:
-        if inside := self._inside(captured.get("container", self.container)):
+        if inside := self._in_pod_driver(captured.get("container", self.container)):
             crash.signal(self._api_of(captured), inside, captured, signal)
         else:
-            coming_back.end(self._api_of(captured), captured, signal)
+            coming_back.delete_for_signal(self._api_of(captured), captured, signal)
 
     def stop(self, captured: Captured, grace: float) -> None:
         coming_back.stop(self._api_of(captured), captured, grace)
 
     def delete(self, captured: Captured) -> None:
-        coming_back.end(self._api_of(captured), captured, "TERM")
+        coming_back.delete_for_signal(self._api_of(captured), captured, "TERM")
 
     def has_stop_hook(self, node: Node) -> bool:
         spec = self.find_pod(self._api(quick=True), node)["spec"]
@@ -319,7 +320,7 @@ class Kubernetes(Driver):
         coming_back.start(self._api_of(captured), captured)
 
     def running(self, node: Node, captured: Captured) -> ReadBack:
-        return coming_back.running(self._api_of(captured), captured)
+        return coming_back.check_running(self._api_of(captured), captured)
 
     # Isolate
 
@@ -333,7 +334,7 @@ class Kubernetes(Driver):
         network.rejoin(self._api_of(captured), captured, mark)
 
     def rejoined(self, captured: Captured, mark: str) -> ReadBack:
-        return network.rejoined(self._api_of(captured), captured, mark)
+        return network.verify_rejoined(self._api_of(captured), captured, mark)
 
     # Scale
 
@@ -344,10 +345,10 @@ class Kubernetes(Driver):
         scaling.scale(self._api_of(captured), captured, mark, replicas, until)
 
     def unscale(self, captured: Captured, mark: str) -> None:
-        scaling.unscale(self._api_of(captured), captured, mark)
+        scaling.scale_back(self._api_of(captured), captured, mark)
 
     def unscaled(self, captured: Captured, mark: str) -> ReadBack:
-        return scaling.unscaled(self._api_of(captured), captured, mark)
+        return scaling.verify_scaled_back(self._api_of(captured), captured, mark)
 
     # Rollout
 
@@ -355,16 +356,16 @@ class Kubernetes(Driver):
         return self._capture(node, lambda api, pod: rollout.capture(api, pod, self._container(pod, node)))
 
     def roll_out(self, captured: Captured, mark: str, until: float) -> None:
-        rollout.begin(self._api_of(captured), captured, mark, until)
+        rollout.start_rollout(self._api_of(captured), captured, mark, until)
 
     def rolled_out(self, captured: Captured, lingered: dict[str, float]) -> Effect:
-        return rollout.follow(self._api_of(captured), captured, lingered)
+        return rollout.measure_progress(self._api_of(captured), captured, lingered)
 
     def revert_rollout(self, captured: Captured, mark: str) -> None:
         rollout.revert(self._api_of(captured), captured, mark)
 
     def rollout_reverted(self, captured: Captured, mark: str) -> ReadBack:
-        return rollout.reverted(self._api_of(captured), captured, mark)
+        return rollout.verify_reverted(self._api_of(captured), captured, mark)
 
     # Cordon
 
@@ -378,7 +379,7 @@ class Kubernetes(Driver):
         nodes.uncordon(self._api_of(captured), captured, mark)
 
     def uncordoned(self, captured: Captured, mark: str) -> ReadBack:
-        return nodes.uncordoned(self._api_of(captured), captured, mark)
+        return nodes.verify_uncordoned(self._api_of(captured), captured, mark)
 
     # Exec
 
@@ -391,18 +392,18 @@ class Kubernetes(Driver):
         return commands.execute(self._api_of(captured), captured, mark, command, undo, seconds)
 
     def unexecute(self, captured: Captured, mark: str, undo: Sequence[str], seconds: float) -> None:
-        commands.unexecute(self._api_of(captured), captured, mark, undo, seconds)
+        commands.run_undo_command(self._api_of(captured), captured, mark, undo, seconds)
 
     def unexecuted(self, captured: Captured, mark: str) -> ReadBack:
-        return commands.unexecuted(self._api_of(captured), captured, mark)
+        return commands.verify_undone(self._api_of(captured), captured, mark)
 
     # Shell
 
     def matching(self, captured: Captured, text: str) -> list[int] | None:
-        return commands.matching(self._api_of(captured), captured, self.container, text)
+        return commands.find_pids(self._api_of(captured), captured, self.container, text)
 
     def signal_within(self, captured: Captured, pids: Sequence[int], signal: str) -> None:
-        commands.shell(
+        commands.run_script(
             self._api_of(captured), captured, self.container, 'kill -s "$@"', signal, *map(str, pids)
         )
 
@@ -420,19 +421,19 @@ class Kubernetes(Driver):
         chaos.withdraw(self._api_of(captured), captured, mark)
 
     def withdrawn(self, captured: Captured, mark: str) -> ReadBack:
-        return chaos.withdrawn(self._api_of(captured), captured, mark)
+        return chaos.verify_withdrawn(self._api_of(captured), captured, mark)
 
     # ClusterEffects
 
-    def evicted(self, captured: Captured) -> Effect:
-        gone = coming_back.living(self._api_of(captured), captured) is None
+    def measure_eviction(self, captured: Captured) -> Effect:
+        gone = coming_back.find_live_pod(self._api_of(captured), captured) is None
         return Effect(gone, f"evicted pod {captured['pod']}" if gone else f"pod {captured['pod']} stayed")
 
-    def scaled(self, captured: Captured, replicas: int) -> Effect:
-        return scaling.scaled(self._api_of(captured), captured, replicas)
+    def measure_scaling(self, captured: Captured, replicas: int) -> Effect:
+        return scaling.measure_scaling(self._api_of(captured), captured, replicas)
 
-    def cordoned(self, captured: Captured) -> Effect:
-        return nodes.cordoned(self._api_of(captured), captured)
+    def measure_cordon(self, captured: Captured) -> Effect:
+        return nodes.measure_cordon(self._api_of(captured), captured)
 
-    def applied(self, captured: Captured, mark: str) -> Effect:
-        return chaos.applied(self._api_of(captured), captured, mark)
+    def measure_injection(self, captured: Captured, mark: str) -> Effect:
+        return chaos.measure_injection(self._api_of(captured), captured, mark)

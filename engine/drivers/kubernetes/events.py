@@ -16,7 +16,7 @@ class PodEvent(NamedTuple):
     last: float  # epoch seconds by the cluster's clock, mostly cut to whole ones; 0 if not known
 
 
-def of_pod(api: Api, pod: Object) -> list[PodEvent]:
+def list_pod_events(api: Api, pod: Object) -> list[PodEvent]:
     """Raises Refused without the right to list events."""
     namespace, uid = pod["metadata"]["namespace"], pod["metadata"]["uid"]
     try:
@@ -24,10 +24,10 @@ def of_pod(api: Api, pod: Object) -> list[PodEvent]:
     except Refused:
         why = f"The Kubernetes credentials lack permission to list events in namespace {namespace}."
         raise Refused(why, "Bind the role chaosboard-view to chaosboard's account.") from None
-    return [_read(event) for event in events]
+    return [_parse_event(event) for event in events]
 
 
-def _read(event: Object) -> PodEvent:
+def _parse_event(event: Object) -> PodEvent:
     series = event.get("series") or {}
     last = series.get("lastObservedTime") or event.get("lastTimestamp") or event.get("eventTime")
     return PodEvent(

@@ -34,7 +34,7 @@ class NotStarted(EngineError):
 
 
 def capture(pod: Object, container: str) -> Captured:
-    """Which pod and container; raises Refused where another fault has left its mark on the pod."""
+    """Records the pod and container. Raises Refused if another fault has marked the pod."""
     marks.refuse_other({"kind": "Pod", **pod})
     meta = pod["metadata"]
     return {"namespace": meta["namespace"], "pod": meta["name"], "uid": meta["uid"], "container": container}
@@ -45,57 +45,57 @@ def execute(
 ) -> str:
     """Marks the pod, runs `command` in it and returns what it printed; raises EngineError where it failed."""
     at = Place("pods", captured["namespace"], captured["pod"])
-    until = marks.end_of(mark)
+    until = marks.fault_end_time(mark)
 
-    def edit(pod: Object) -> Object | None:
+    def add_mark(pod: Object) -> Object | None:
         if pod["metadata"]["uid"] != captured["uid"]:
             return None
         marks.refuse_other({"kind": "Pod", **pod}, mark)
-        return {"metadata": marks.put(mark, until, {UNDO: json.dumps(list(undo))})}
+        return {"metadata": marks.build_mark_patch(mark, until, {UNDO: json.dumps(list(undo))})}
 
-    now = api.change(at, edit)
-    if now is None or marks.of(now) != mark:
+    now = api.change(at, add_mark)
+    if now is None or marks.read_mark(now) != mark:
         raise Unreachable(f"The pod {captured['pod']} is gone, so nothing was run in it.")
     try:
         return run(api, captured, command, seconds)[-MAX_OUTPUT:]
     except NotStarted:  # so there is nothing to undo, perhaps by a program that is missing too
-        api.change(at, lambda pod: _unmarked(pod, mark))
+        api.change(at, lambda pod: _build_unmark_patch(pod, mark))
         raise
 
 
-def unexecute(api: Api, captured: Captured, mark: str, undo: Sequence[str], seconds: float) -> None:
+def run_undo_command(api: Api, captured: Captured, mark: str, undo: Sequence[str], seconds: float) -> None:
     """Runs `undo` in the pod where it carries our mark, and takes the mark off when it ended well."""
     at = Place("pods", captured["namespace"], captured["pod"])
     now = api.get(at)
-    if now is None or now["metadata"]["uid"] != captured["uid"] or marks.of(now) != mark:
+    if now is None or now["metadata"]["uid"] != captured["uid"] or marks.read_mark(now) != mark:
         return
     if undo:
         run(api, captured, undo, seconds)
-    api.change(at, lambda pod: _unmarked(pod, mark))
+    api.change(at, lambda pod: _build_unmark_patch(pod, mark))
 
 
-def _unmarked(pod: Object, mark: str) -> Object | None:
-    return {"metadata": marks.off(UNDO)} if marks.of(pod) == mark else None
+def _build_unmark_patch(pod: Object, mark: str) -> Object | None:
+    return {"metadata": marks.build_unmark_patch(UNDO)} if marks.read_mark(pod) == mark else None
 
 
-def unexecuted(api: Api, captured: Captured, mark: str) -> ReadBack:
+def verify_undone(api: Api, captured: Captured, mark: str) -> ReadBack:
     now = api.get(Place("pods", captured["namespace"], captured["pod"]))
     if now is None or now["metadata"]["uid"] != captured["uid"]:
         return ReadBack(True, f"the pod {captured['pod']} was replaced, which also removed the fault")
-    if marks.of(now) == mark:
+    if marks.read_mark(now) == mark:
         return ReadBack(
             False, f"the pod {captured['pod']} still has chaosboard's label: its undo command did not succeed"
         )
     return ReadBack(True, f"the pod {captured['pod']} has no chaosboard label")
 
 
-def matching(api: Api, captured: Captured, container: str, text: str) -> list[int] | None:
+def find_pids(api: Api, captured: Captured, container: str, text: str) -> list[int] | None:
     """The processes with `text` in their command line; None where the pod was replaced. Raises EngineError."""
-    printed = shell(api, captured, container, MATCHING, text)
+    printed = run_script(api, captured, container, MATCHING, text)
     return None if printed is None else [int(word) for word in printed.split() if word.isdecimal()]
 
 
-def shell(api: Api, captured: Captured, container: str, script: str, *arguments: str) -> str | None:
+def run_script(api: Api, captured: Captured, container: str, script: str, *arguments: str) -> str | None:
     """What `script` prints in the captured pod; None where that was replaced. Raises Refused without a shell."""
     pod = api.get(Place("pods", captured["namespace"], captured["pod"]))
     if pod is None or pod["metadata"]["uid"] != captured["uid"]:
@@ -111,7 +111,7 @@ def shell(api: Api, captured: Captured, container: str, script: str, *arguments:
 
 
 def run(api: Api, captured: Captured, command: Sequence[str], seconds: float) -> str:
-    """What `command` printed in the pod; raises EngineError where it failed or took longer than `seconds`."""
+    """Runs a command in the pod and returns its output. Raises EngineError on failure or timeout."""
     from websocket import WebSocketException
 
     with_pod = f"`{show_command(command)}` in the pod {captured['pod']}"
@@ -120,7 +120,7 @@ def run(api: Api, captured: Captured, command: Sequence[str], seconds: float) ->
         session.run_forever(timeout=seconds)
         if session.is_open():
             raise EngineError(f"{with_pod} did not end within {seconds:g} s; it may still be running there.")
-        status = _status(session, with_pod)
+        status = _read_exit_status(session, with_pod)
         said = str(session.read_all()).strip()
     except (OSError, WebSocketException) as error:
         raise Unreachable(f"The connection broke during {with_pod}: {error}.") from None
@@ -155,11 +155,11 @@ def open_session(api: Api, captured: Captured, command: Sequence[str], *, stdin:
         raise Unreachable(f"No command could be run in the pod {captured['pod']}: {error}.") from None
     except (OSError, websocket.WebSocketException) as error:
         raise Unreachable(
-            f"The Kubernetes API{backend_errors.at(api.host)} did not answer: {backend_errors.quoted(error, api.host)}."
+            f"The Kubernetes API{backend_errors.at_url(api.host)} did not answer: {backend_errors.redact_host(error, api.host)}."
         ) from None
 
 
-def _status(session: Any, what: str) -> int:
+def _read_exit_status(session: Any, what: str) -> int:
     """The exit status that came on the error channel; raises EngineError where none came."""
     from kubernetes.stream.ws_client import ERROR_CHANNEL
 

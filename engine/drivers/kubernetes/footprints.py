@@ -9,15 +9,15 @@ from engine.errors import EngineError
 from engine.host.footprints import Footprint, of_address, of_containers, of_ips
 
 
-def of_pod(api: Api, pod: Object, port: int) -> Footprint:
-    """The pods of one workload are one thing, because `scale` on one of them hits all."""
+def pod_footprint(api: Api, pod: Object, port: int) -> Footprint:
+    """Returns the ids and addresses that identify a pod. A workload's pods share one id, as `scale` hits all."""
     owner = pods.controller(pod)
     whole = owner if owner and owner["kind"] != "Node" else pod["metadata"]  # a Node controls its static pods
     parts = [
         Footprint.of([f"kubernetes {whole['uid']}"]),
         of_containers(containers.running_id(pod, one["name"]) for one in pod["spec"]["containers"]),
     ]
-    if not (pod["spec"].get("hostNetwork") or pods.ending(pod)):
+    if not (pod["spec"].get("hostNetwork") or pods.is_ending(pod)):
         status = pod.get("status") or {}
         parts.append(of_ips([status.get("podIP", ""), *(one["ip"] for one in status.get("podIPs") or ())]))
     with suppress(EngineError):  # the role may not list Services

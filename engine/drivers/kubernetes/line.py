@@ -19,7 +19,7 @@ RENEW_TIMEOUT = 5.0  # seconds after which a silent connection is replaced; a th
 
 
 class Line:
-    """Any number of threads may ask at once."""
+    """Exchanges JSON messages with the engine in a pod. Any number of threads may ask at once."""
 
     def __init__(self, api: Api, pod: Place, container: str, command: Sequence[str]) -> None:
         at = {"namespace": pod.namespace, "pod": pod.name, "container": container}
@@ -30,10 +30,10 @@ class Line:
         self._numbers = itertools.count()
         self._waiting: dict[int, Future[RemoteAnswer | None]] = {}
         self.open = True
-        threading.Thread(target=self._read, name=f"pod {pod.name}", daemon=True).start()
+        threading.Thread(target=self._dispatch_answers, name=f"pod {pod.name}", daemon=True).start()
 
     def ask(self, message: Message, seconds: float) -> RemoteAnswer:
-        """Raises Unreachable where no answer comes within `seconds`; the line is then not used again."""
+        """Sends a message and returns its answer. After `seconds`, gives up the line and raises Unreachable."""
         from websocket import WebSocketException
 
         n = next(self._numbers)
@@ -50,7 +50,7 @@ class Line:
             raise Unreachable(self._broke, self._last_words)
         return answer
 
-    def _read(self) -> None:
+    def _dispatch_answers(self) -> None:
         from websocket import WebSocketException
 
         rest = b""
@@ -77,15 +77,15 @@ _telling: set[tuple[str, str]] = set()
 os.register_at_fork(after_in_child=_lines.clear)
 
 
-def kept(key: str, start: Callable[[], Line]) -> Line:
+def get_or_open(key: str, start: Callable[[], Line]) -> Line:
     """The open line of this key, or a new one."""
     for broken in [name for name, line in list(_lines.items()) if not line.open]:
         _lines.pop(broken, None)
     return _lines.get(key) or _lines.setdefault(key, start())
 
 
-def tell(key: str, line: Callable[[], Line], message: Message) -> None:
-    """Sends in a thread, since opening a line takes a while; nothing while the same message is under way."""
+def send_in_background(key: str, line: Callable[[], Line], message: Message) -> None:
+    """Sends a message from a thread, as connecting is slow. Skips it if the same one is under way."""
 
     def send() -> None:
         with contextlib.suppress(EngineError):

@@ -6,7 +6,7 @@ from functools import cache
 from itertools import product
 
 from engine.drivers.kubernetes import containers, pods
-from engine.drivers.kubernetes.answers import Object, Place, in_words, status
+from engine.drivers.kubernetes.answers import Object, Place, http_status, translate_error
 from engine.drivers.kubernetes.api import CONNECT_TIMEOUT, Api
 from engine.drivers.logs.stream import CATCH_UP, LogStream, lines_of
 from engine.errors import EngineError, Refused
@@ -14,9 +14,9 @@ from engine.errors import EngineError, Refused
 SOURCES = ("configMap", "secret")
 
 
-def follow(api: Api, pod: Object, container: str, stream: LogStream) -> None:
+def follow_container_log(api: Api, pod: Object, container: str, stream: LogStream) -> None:
     name, namespace = pod["metadata"]["name"], pod["metadata"]["namespace"]
-    if pods.why_not_namespace(namespace) or pods.why_not_foreign([pod]):
+    if pods.why_not_namespace(namespace) or pods.why_protected([pod]):
         raise Refused(f"The pod {name} is protected, so its log is not read.")
     place = Place("pods", namespace, name)
     spec: Object = next((one for one in pod["spec"]["containers"] if one["name"] == container), {})
@@ -37,10 +37,10 @@ def follow(api: Api, pod: Object, container: str, stream: LogStream) -> None:
                 "GET", f"{place.path}/log", None, query, (CONNECT_TIMEOUT, None), _preload_content=False
             )
         except Exception as error:
-            if status(error) == 403:
+            if http_status(error) == 403:
                 why = f"The Kubernetes credentials lack permission to get pods/log in namespace {namespace}."
                 raise Refused(why, "Bind the role chaosboard-logs to chaosboard's account.") from None
-            raise in_words(error, api.host, "GET", place, "log") from None
+            raise translate_error(error, api.host, "GET", place, "log") from None
         stream.write_stamped(lines_of(f"pod {name}", stream.body(answer)))
 
     restarts = containers.status(pod, container).get("restartCount", 0)

@@ -22,34 +22,34 @@ def labels(mark: str) -> dict[str, str]:
 
 
 def annotations(mark: str, until: float) -> dict[str, str]:
-    """`until` is epoch seconds, 0 where the end is not known."""
+    """Returns the annotations for a fault's mark and end. `until` is in epoch seconds, or 0 if unknown."""
     end = {UNTIL: datetime.fromtimestamp(until, UTC).isoformat(timespec="seconds")} if until else {}
     return {MARK: mark, **end}
 
 
-def put(mark: str, until: float, more: dict[str, str] | None = None) -> Object:
-    """The patch of its metadata that puts our mark on an object, with `more` annotations."""
+def build_mark_patch(mark: str, until: float, more: dict[str, str] | None = None) -> Object:
+    """Returns the metadata patch that marks an object as changed by a fault, with `more` annotations."""
     return {"annotations": annotations(mark, until) | (more or {}), "labels": {MARK: mark}}
 
 
-def off(*more: str) -> Object:
-    """The patch of its metadata that takes our mark off, and the annotations `more`."""
+def build_unmark_patch(*more: str) -> Object:
+    """Returns the metadata patch that removes a fault's mark and the annotations `more`."""
     return {"annotations": dict.fromkeys((MARK, UNTIL, *more)), "labels": {MARK: None}}
 
 
-def of(item: Object) -> str:
-    """The mark that an object carries as an annotation; "" where it carries none."""
+def read_mark(item: Object) -> str:
+    """Returns the id of the fault that has marked the object, or ""."""
     return str((item["metadata"].get("annotations") or {}).get(MARK, ""))
 
 
 def refuse_other(item: Object, mark: str = "") -> None:
-    """Raises Refused where another injection has its mark on it."""
-    if (other := of(item)) and other != mark:
+    """Raises Refused if a fault other than `mark` has marked the object."""
+    if (other := read_mark(item)) and other != mark:
         kind, name = item.get("kind") or "The object", item["metadata"]["name"]
         raise Refused(f"{kind} {name} already has a fault: {other}.", "Roll it back first.")
 
 
-def end_of(mark: str) -> float:
+def fault_end_time(mark: str) -> float:
     """The absolute end of the fault `mark`, from its undo record; 0 where it has none."""
     record = state.read(state.root() / "undo" / f"{mark}.json")
     return float(record["expires_at"]) if record else 0.0

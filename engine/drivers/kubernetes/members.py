@@ -15,7 +15,7 @@ from engine.errors import Refused
 from engine.formats.json_object import Json
 from engine.formats.text import in_order
 from engine.parameters import param
-from engine.target import Node, nowhere
+from engine.target import Node, placeholder_address
 
 ZONE = "topology.kubernetes.io/zone"  # the label of a Kubernetes node
 BALANCED = ("http", "grpc")  # Clients of these kinds come through a Service, which skips unready pods.
@@ -66,20 +66,22 @@ class Pods(Selector):
         return self.nodes_for("", known)
 
     def nodes_for(self, kind: str, known: Sequence[Node]) -> tuple[Node, ...]:
-        """A pod whose name lasts gives it to its node. Others are numbered, and new ones take the place of old ones."""
+        """Returns a node for each pod. Pods with random names get numbered nodes, which successors inherit."""
         api = Api(**vars(self._cluster), quick=True)
-        owner, members = self._members(api)
-        size = owner["spec"].get("replicas", 1) if owner else self._size(api, members, known)
+        owner, members = self._find_workload_and_pods(api)
+        size = owner["spec"].get("replicas", 1) if owner else self._expected_size(api, members, known)
         before = {node.name: node for node in known}
-        places = _places(members, known, size)
+        places = _assign_pods_to_nodes(members, known, size)
         return tuple(
-            self._node(name, pod, kind) if pod else before[name].gone()
+            self._build_node(name, pod, kind) if pod else before[name].gone()
             for name, pod in sorted(places.items(), key=lambda place: in_order(place[0]))
         )
 
-    def _size(self, api: Api, members: list[Object], known: Sequence[Node]) -> int:
+    def _expected_size(self, api: Api, members: list[Object], known: Sequence[Node]) -> int:
         """Returns how many nodes the labels stand for, including those whose pod is being replaced."""
-        names = {pod["metadata"]["name"] for pod in members if pods.keeps_name(pod) or not pods.ending(pod)}
+        names = {
+            pod["metadata"]["name"] for pod in members if pods.keeps_name(pod) or not pods.is_ending(pod)
+        }
         missing, now = 0, time.monotonic()
         for node in known:
             key = repr(self), node.name
@@ -89,36 +91,35 @@ class Pods(Selector):
                 missing += 1
         if not missing or any(pods.controller(pod) is None for pod in members):
             return len(names)
-        return max(len(names), min(len(known), _wanted(api, members) or len(names) + missing))
+        return max(len(names), min(len(known), _desired_replicas(api, members) or len(names) + missing))
 
     def unwanted(self, known: Sequence[Node]) -> set[str]:
-        """The last nodes without a pod, as many as their workloads were scaled down by."""
+        """Returns the names of the nodes that have no pod because their workload was scaled down."""
         if not any(node.absent or node.portless for node in known):
             return set()
         api = Api(**vars(self._cluster), quick=True)
-        owner, members = self._members(api)
-        living = {pod["metadata"]["name"] for pod in members if not pods.ending(pod)}
+        owner, members = self._find_workload_and_pods(api)
+        living = {pod["metadata"]["name"] for pod in members if not pods.is_ending(pod)}
         absent = [
             node.name
             for node in known
             if node.absent or (node.portless and node.control_params.get("pod") not in living)
         ]
         surplus = len(known) - (
-            owner["spec"].get("replicas", 1) if owner else _wanted(api, members) or len(known)
+            owner["spec"].get("replicas", 1) if owner else _desired_replicas(api, members) or len(known)
         )
         return set(absent[-surplus:]) if surplus > 0 else set()
 
-    def _members(self, api: Api) -> tuple[Object | None, list[Object]]:
-        """The workload if one is named, and the pods."""
+    def _find_workload_and_pods(self, api: Api) -> tuple[Object | None, list[Object]]:
         if self.workload:
-            return pods.of_named(api, self.namespace, self.workload)
+            return pods.find_workload_and_pods(api, self.namespace, self.workload)
         found = api.every(Place("pods", self.namespace), labels=pods.as_query({"matchLabels": self.labels}))
         # An operator's Jobs, which set up the members, carry the same labels.
         return None, [pod for pod in found if (pods.controller(pod) or {}).get("kind") != "Job"] or found
 
-    def _node(self, name: str, pod: Object, kind: str) -> Node:
-        """An unready pod has an address only where clients call it by its name, and not through a Service."""
-        is_called = pods.keeps_name(pod) and kind not in BALANCED and not pods.finished(pod)
+    def _build_node(self, name: str, pod: Object, kind: str) -> Node:
+        """Builds a pod's node. An unready pod gets an address only if clients call it by name."""
+        is_called = pods.keeps_name(pod) and kind not in BALANCED and not pods.has_finished(pod)
         ip = (pod.get("status") or {}).get("podIP", "") if is_called or pods.ready(pod) else ""
         address = f"[{ip}]:{self.port}" if ":" in ip else f"{ip}:{self.port}"
         machine = pod["spec"].get("nodeName", "")
@@ -126,7 +127,7 @@ class Pods(Selector):
         agent = machine if self.agents else ""
         reached = {
             "container": self.container
-            or (containers.application(pod, port=self.port or 0) if agent else ""),
+            or (containers.target_container(pod, port=self.port or 0) if agent else ""),
             "agent": agent,
             "image": self.image,
             **vars(self._cluster),
@@ -135,7 +136,7 @@ class Pods(Selector):
         if self.port is None:
             address = ""
         elif not ip:
-            address = nowhere(name, self.port)
+            address = placeholder_address(name, self.port)
         return Node(
             name=name,
             address=address,
@@ -154,7 +155,7 @@ class Pods(Selector):
         return tuple(f"{host}.{service}.{self.namespace}{domain}:{self.port}" for domain in domains)
 
 
-def _wanted(api: Api, members: list[Object]) -> int:
+def _desired_replicas(api: Api, members: list[Object]) -> int:
     """The replicas of the workloads of these pods; 0 where a pod has none."""
     samples = {(pods.controller(pod) or {}).get("uid"): pod for pod in members}
     workloads = [pods.workload_of(api, pod) for pod in samples.values()]
@@ -162,20 +163,24 @@ def _wanted(api: Api, members: list[Object]) -> int:
     return sum(owner["spec"].get("replicas", 1) for owner in owners.values()) if all(workloads) else 0
 
 
-def _places(members: list[Object], known: Sequence[Node], size: int) -> dict[str, Object | None]:
+def _assign_pods_to_nodes(
+    members: list[Object], known: Sequence[Node], size: int
+) -> dict[str, Object | None]:
     """The names of at most `size` nodes, each with its pod; None for a known one whose pod is gone.
 
     A node keeps its pod while that lives, so that no fault meant for one pod hits another.
     """
-    living = [pod for pod in members if not pods.ending(pod)]
-    leaving = {pod["metadata"]["name"]: pod for pod in members if pods.ending(pod) and pods.keeps_name(pod)}
-    newcomers = {pod["metadata"]["name"]: pod for pod in sorted(living, key=pods.order)}
+    living = [pod for pod in members if not pods.is_ending(pod)]
+    leaving = {
+        pod["metadata"]["name"]: pod for pod in members if pods.is_ending(pod) and pods.keeps_name(pod)
+    }
+    newcomers = {pod["metadata"]["name"]: pod for pod in sorted(living, key=pods.sort_key)}
     places: dict[str, Object | None] = {
         node.name: pod for node in known if (pod := newcomers.pop(str(node.control_params.get("pod")), None))
     }
     vacant = [node.name for node in known if node.name not in places]
     for pod in list(newcomers.values())[: max(0, size - len(places))]:
-        name = next(name for name in _names(pod, vacant) if name not in places)
+        name = next(name for name in _candidate_node_names(pod, vacant) if name not in places)
         places[name] = pod
     for name in (*leaving, *vacant):
         if len(places) < size:
@@ -183,8 +188,7 @@ def _places(members: list[Object], known: Sequence[Node], size: int) -> dict[str
     return places
 
 
-def _names(pod: Object, vacant: Iterable[str]) -> Iterator[str]:
-    """The names that a new node may get, the best first."""
+def _candidate_node_names(pod: Object, vacant: Iterable[str]) -> Iterator[str]:
     name, owner = pod["metadata"]["name"], pods.controller(pod)
     if owner is None or pods.keeps_name(pod):
         yield name

@@ -15,7 +15,7 @@ ISOLATED = "chaosboard/isolated"  # the label that we put on the pod: its value 
 
 
 def capture(api: Api, pod: Object) -> Captured:
-    """Which pod; raises Refused where another policy allows it something, which no policy can take away."""
+    """Records the pod. Raises Refused if another policy allows it traffic, which no policy can deny."""
     meta = pod["metadata"]
     pod_labels = meta.get("labels") or {}
     if other := pod_labels.get(ISOLATED):
@@ -25,7 +25,8 @@ def capture(api: Api, pod: Object) -> Captured:
     allowing = [
         policy["metadata"]["name"]
         for policy in api.every(Place("networkpolicies", meta["namespace"]))
-        if pods.picks(policy["spec"].get("podSelector") or {}, pod_labels) and _allows(policy["spec"])
+        if pods.matches_labels(policy["spec"].get("podSelector") or {}, pod_labels)
+        and _allows_traffic(policy["spec"])
     ]
     if allowing:
         raise Refused(
@@ -36,17 +37,19 @@ def capture(api: Api, pod: Object) -> Captured:
     return {"namespace": meta["namespace"], "pod": meta["name"], "uid": meta["uid"]}
 
 
-def _allows(spec: Object) -> bool:
+def _allows_traffic(spec: Object) -> bool:
     return bool(spec.get("ingress") or spec.get("egress"))
 
 
 def isolate(api: Api, captured: Captured, mark: str) -> None:
-    """The policy first: it picks nothing until the pod carries the label."""
+    """Creates a deny-all NetworkPolicy, and then labels the pod so that the policy selects it."""
     try:
-        api.call("POST", Place("networkpolicies", captured["namespace"]), body=_policy(captured, mark))
+        api.call(
+            "POST", Place("networkpolicies", captured["namespace"]), body=_build_deny_policy(captured, mark)
+        )
     except Conflict:
-        if not _policies(api, captured, mark):
-            name = _name(mark)
+        if not _list_marked_policies(api, captured, mark):
+            name = _policy_name(mark)
             raise Refused(
                 f"The network policy {name} already exists, and chaosboard did not create it.",
                 "Remove it first.",
@@ -61,19 +64,19 @@ def isolate(api: Api, captured: Captured, mark: str) -> None:
         raise Unreachable(f"The pod {captured['pod']} is gone, so it was not isolated.")
 
 
-def _name(mark: str) -> str:
+def _policy_name(mark: str) -> str:
     return f"chaosboard-{mark}"
 
 
-def _policy(captured: Captured, mark: str) -> Object:
+def _build_deny_policy(captured: Captured, mark: str) -> Object:
     return {
         "apiVersion": "networking.k8s.io/v1",
         "kind": "NetworkPolicy",
         "metadata": {
-            "name": _name(mark),
+            "name": _policy_name(mark),
             "namespace": captured["namespace"],
             "labels": marks.labels(mark),
-            "annotations": marks.annotations(mark, marks.end_of(mark)),
+            "annotations": marks.annotations(mark, marks.fault_end_time(mark)),
         },
         "spec": {
             "podSelector": {"matchLabels": {ISOLATED: mark}},
@@ -86,31 +89,34 @@ def _policy(captured: Captured, mark: str) -> Object:
 
 def rejoin(api: Api, captured: Captured, mark: str) -> None:
     """Removes the policies and the labels that carry `mark`, on whatever pods they are by now."""
-    for policy in _policies(api, captured, mark):
+    for policy in _list_marked_policies(api, captured, mark):
         at = Place("networkpolicies", captured["namespace"], policy["metadata"]["name"])
         api.delete(at, policy["metadata"]["uid"])
-    for pod in _labelled(api, captured, mark):
-        api.change(pods.place(pod), lambda now: _unlabelled(now, mark))
+    for pod in _list_isolated_pods(api, captured, mark):
+        api.change(pods.place(pod), lambda now: _build_unlabel_patch(now, mark))
 
 
-def _unlabelled(pod: Object, mark: str) -> Object | None:
+def _build_unlabel_patch(pod: Object, mark: str) -> Object | None:
     isolated = (pod["metadata"].get("labels") or {}).get(ISOLATED) == mark
     return {"metadata": {"labels": {ISOLATED: None}}} if isolated else None
 
 
-def rejoined(api: Api, captured: Captured, mark: str) -> ReadBack:
-    left = [f"the network policy {item['metadata']['name']}" for item in _policies(api, captured, mark)]
-    labelled = _labelled(api, captured, mark)
+def verify_rejoined(api: Api, captured: Captured, mark: str) -> ReadBack:
+    left = [
+        f"the network policy {item['metadata']['name']}"
+        for item in _list_marked_policies(api, captured, mark)
+    ]
+    labelled = _list_isolated_pods(api, captured, mark)
     left += [f"the label on the pod {item['metadata']['name']}" for item in labelled]
     if left:
         return ReadBack(False, f"still there: {join(left)}", replaced=not labelled)
     return ReadBack(True, f"chaosboard's network policy and label are gone from the pod {captured['pod']}")
 
 
-def _policies(api: Api, captured: Captured, mark: str) -> list[Object]:
+def _list_marked_policies(api: Api, captured: Captured, mark: str) -> list[Object]:
     wanted = ",".join(f"{key}={value}" for key, value in marks.labels(mark).items())
     return api.every(Place("networkpolicies", captured["namespace"]), labels=wanted)
 
 
-def _labelled(api: Api, captured: Captured, mark: str) -> list[Object]:
+def _list_isolated_pods(api: Api, captured: Captured, mark: str) -> list[Object]:
     return api.every(Place("pods", captured["namespace"]), labels=f"{ISOLATED}={mark}")

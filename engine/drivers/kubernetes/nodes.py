@@ -40,7 +40,7 @@ def evict(api: Api, pod: Captured) -> None:
         api.call("POST", Place("pods", pod["namespace"], pod["pod"]), sub="eviction", body=body, budget=True)
     except (NotThere, Conflict) as error:
         now = api.get(Place("pods", pod["namespace"], pod["pod"]))
-        if now and now["metadata"]["uid"] == pod["uid"] and not pods.ending(now):
+        if now and now["metadata"]["uid"] == pod["uid"] and not pods.is_ending(now):
             raise Unreachable(
                 f"The pod {pod['pod']} was not evicted: {error.message}", "Try again."
             ) from None
@@ -54,7 +54,7 @@ def evict(api: Api, pod: Captured) -> None:
 
 
 def capture(api: Api, pod: Object, drain: bool) -> Captured:
-    """The Kubernetes node of the pod and whether it is closed, with `drain` also the pods to evict. Raises Refused."""
+    """Records the pod's Kubernetes node, whether it is cordoned, and with `drain` its pods. Raises Refused."""
     name = pod["spec"].get("nodeName", "")
     host = api.get(Place("nodes", "", name)) if name else None
     if host is None:
@@ -66,16 +66,16 @@ def capture(api: Api, pod: Object, drain: bool) -> Captured:
         "pods": [],
         "unschedulable": bool(host["spec"].get("unschedulable")),
     }
-    return captured | ({"pods": _to_evict(api, name)} if drain else {})
+    return captured | ({"pods": _capture_pods_to_evict(api, name)} if drain else {})
 
 
-def _to_evict(api: Api, host: str) -> list[Captured]:
+def _capture_pods_to_evict(api: Api, host: str) -> list[Captured]:
     """The pods to evict: not those of daemon sets, static pods, or those in kube-system."""
     if why := why_not_allowed(api, [(verb, what, "") for verb, what in DRAIN_RIGHTS]):
         raise Refused(f"To drain {host}, {why}.")
     present = api.every(Place("pods"), fields=f"spec.nodeName={host}")
-    leaving = [pod for pod in present if not pods.ending(pod) and not _stays(pod)]
-    if why := pods.why_not_foreign(leaving):
+    leaving = [pod for pod in present if not pods.is_ending(pod) and not _is_exempt_from_drain(pod)]
+    if why := pods.why_protected(leaving):
         raise Refused(f"{why} It runs on {host}.", "Choose another node, or do not drain it.")
     bare = [
         f"{p['metadata']['namespace']}/{p['metadata']['name']}" for p in leaving if not pods.controller(p)
@@ -88,7 +88,7 @@ def _to_evict(api: Api, host: str) -> list[Captured]:
     return [coming_back.capture(api, pod) for pod in leaving]
 
 
-def _stays(pod: Object) -> bool:
+def _is_exempt_from_drain(pod: Object) -> bool:
     meta, owner = pod["metadata"], pods.controller(pod)
     mirrored = MIRROR in (meta.get("annotations") or {})
     return (
@@ -105,17 +105,17 @@ def cordon(api: Api, captured: Captured, mark: str, until: float) -> None:
         marks.refuse_other({"kind": "Node", **host}, mark)
         if host["metadata"]["uid"] != captured["uid"]:
             return None
-        return {"metadata": marks.put(mark, until), "spec": {"unschedulable": True}}
+        return {"metadata": marks.build_mark_patch(mark, until), "spec": {"unschedulable": True}}
 
     now = api.change(Place("nodes", "", captured["host"]), edit)
-    if now is None or marks.of(now) != mark:
+    if now is None or marks.read_mark(now) != mark:
         raise Unreachable(f"The node {captured['host']} is gone, so it was not cordoned.")
     end = min(monotonic(until), time.monotonic() + DRAIN_TIMEOUT)
     for pod in captured["pods"]:
-        _evict_until(api, pod, end)
+        _evict_with_retries(api, pod, end)
 
 
-def _evict_until(api: Api, pod: Captured, end: float) -> None:
+def _evict_with_retries(api: Api, pod: Captured, end: float) -> None:
     while True:
         try:
             return evict(api, pod)
@@ -127,7 +127,7 @@ def _evict_until(api: Api, pod: Captured, end: float) -> None:
         time.sleep(EVICT_INTERVAL)
 
 
-def cordoned(api: Api, captured: Captured) -> Effect:
+def measure_cordon(api: Api, captured: Captured) -> Effect:
     """Whether the Kubernetes node is closed to new pods, and the pods to evict have left it."""
     name, leaving = captured["host"], {pod["uid"] for pod in captured["pods"]}
     host = api.get(Place("nodes", "", name))
@@ -137,7 +137,7 @@ def cordoned(api: Api, captured: Captured) -> Effect:
         closed = captured["unschedulable"]
         return Effect(not closed, f"{name} was cordoned already" if closed else f"cordoned {name}")
     present = api.every(Place("pods"), fields=f"spec.nodeName={name}")
-    left = leaving - {pod["metadata"]["uid"] for pod in present if not pods.ending(pod)}
+    left = leaving - {pod["metadata"]["uid"] for pod in present if not pods.is_ending(pod)}
     text = f"evicted {len(left)} of {count(len(leaving), 'pod')} from {name}"
     return Effect(bool(left), text, enough=left == leaving)
 
@@ -146,35 +146,38 @@ def uncordon(api: Api, captured: Captured, mark: str) -> None:
     """Removes our mark, and uncordons the Kubernetes node where it was open before."""
 
     def edit(host: Object) -> Object | None:
-        if marks.of(host) != mark:
+        if marks.read_mark(host) != mark:
             return None
         opened = {} if captured["unschedulable"] else {"spec": {"unschedulable": None}}
-        return {"metadata": marks.off(), **opened}
+        return {"metadata": marks.build_unmark_patch(), **opened}
 
     api.change(Place("nodes", "", captured["host"]), edit)
 
 
-def uncordoned(api: Api, captured: Captured, mark: str) -> ReadBack:
+def verify_uncordoned(api: Api, captured: Captured, mark: str) -> ReadBack:
     host = api.get(Place("nodes", "", captured["host"]))
     if host is None:
         return ReadBack(True, f"the node {captured['host']} is no longer in the cluster")
     closed = bool(host["spec"].get("unschedulable"))
     text = f"the node {captured['host']} is {'closed to new pods' if closed else 'open to new pods'}"
-    if marks.of(host) == mark:
+    if marks.read_mark(host) == mark:
         return ReadBack(False, f"{text} and still has chaosboard's label")
     if closed and not captured["unschedulable"]:
         text += ", outside chaosboard"
-    return _refilled(api, captured, text)
+    return _check_evicted_pods_ready(api, captured, text)
 
 
-def _refilled(api: Api, captured: Captured, text: str) -> ReadBack:
+def _check_evicted_pods_ready(api: Api, captured: Captured, text: str) -> ReadBack:
     """Whether the evicted pods are ready again, on whatever node; each Deployment is asked once."""
     evicted = [pod for pod in captured["pods"] if "workload" in pod]
     workloads = {
         (pod["namespace"], *pod["workload"], pod["pod"] if pod["workload"][0] == "statefulsets" else ""): pod
         for pod in evicted
     }
-    answers = [ReadBack(True, text), *(coming_back.refilled(api, pod) for pod in workloads.values())]
+    answers = [
+        ReadBack(True, text),
+        *(coming_back.check_workload_ready(api, pod) for pod in workloads.values()),
+    ]
     missing = [answer for answer in answers if not answer.gone]
     if not missing:
         return answers[0]

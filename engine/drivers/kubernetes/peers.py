@@ -13,18 +13,18 @@ KEYS = ("namespaces", "labelSelectors", "expressionSelectors", "pods")  # of a s
 REMEDY = "List addresses in externalTargets."
 
 
-def by_address(api: Api, spec: Object, pod: Object) -> Object:
-    """The spec with `externalTargets` in place of `target`. Raises Refused."""
+def replace_target_with_addresses(api: Api, spec: Object, pod: Object) -> Object:
+    """Returns a NetworkChaos spec with the target pods' IPs as `externalTargets`. Raises Refused."""
     if not (target := spec.get("target")):
         return spec
     try:
-        found = _selected(api, target, pod["metadata"]["namespace"])
+        found = _list_target_pods(api, target, pod["metadata"]["namespace"])
     except (AttributeError, KeyError, TypeError):
         raise Refused(
             "Can't read spec.target.", "Write it like {mode: all, selector: {namespaces: [shop]}}."
         ) from None
     others = (
-        one for one in found if not pods.ending(one) and one["metadata"]["uid"] != pod["metadata"]["uid"]
+        one for one in found if not pods.is_ending(one) and one["metadata"]["uid"] != pod["metadata"]["uid"]
     )
     addresses = sorted({address for one in others if (address := (one.get("status") or {}).get("podIP"))})
     if not addresses:  # without any address, Chaos Mesh would disturb all traffic
@@ -34,7 +34,7 @@ def by_address(api: Api, spec: Object, pod: Object) -> Object:
     return rest | {"externalTargets": [*(spec.get("externalTargets") or []), *chosen]}
 
 
-def _selected(api: Api, target: Object, home: str) -> list[Object]:
+def _list_target_pods(api: Api, target: Object, home: str) -> list[Object]:
     selector: Mapping[str, Object] = target["selector"]
     if target["mode"] not in ("all", "one"):
         raise Refused(f"spec.target takes the mode all or one, not {target['mode']}.", REMEDY)

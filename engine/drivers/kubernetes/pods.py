@@ -35,10 +35,10 @@ def find(api: Api, namespace: str, pod: str, selector: str, workload: str, index
             raise NoPod(f"There is no pod {pod} in namespace {namespace}.", "Check the name and namespace.")
         return named
     if workload:
-        pods, whose = of_named(api, namespace, workload)[1], workload
+        pods, whose = find_workload_and_pods(api, namespace, workload)[1], workload
     else:
         pods, whose = api.every(Place("pods", namespace), labels=selector), f"the selector {selector}"
-    candidates = sorted((member for member in pods if not ending(member)), key=order)
+    candidates = sorted((member for member in pods if not is_ending(member)), key=sort_key)
     if index >= len(candidates):
         raise NoPod(
             f"{whose} has {len(candidates)} pods in namespace {namespace}, so there is no pod number {index}.",
@@ -54,16 +54,16 @@ def why_not_workload(workload: str) -> str:
     return "" if right else f"{workload!r} is not a workload; write deployment/web or statefulset/db"
 
 
-def of_named(api: Api, namespace: str, workload: str) -> tuple[Object, list[Object]]:
+def find_workload_and_pods(api: Api, namespace: str, workload: str) -> tuple[Object, list[Object]]:
     """The workload called `deployment/web`, and its pods. Raises Unreachable where there is none."""
     kind, _, name = workload.partition("/")
     owner = api.get(Place(PLURALS[kind], namespace, name))
     if owner is None:
         raise NoPod(f"There is no {kind} {name} in namespace {namespace}.", "Check the name and namespace.")
-    return owner, of_workload(api, owner, PLURALS[kind])
+    return owner, list_workload_pods(api, owner, PLURALS[kind])
 
 
-def order(pod: Object) -> tuple[str, int, str]:
+def sort_key(pod: Object) -> tuple[str, int, str]:
     """A sort key: pods of a StatefulSet by number, others by age and then by name."""
     name, meta = pod["metadata"]["name"], pod["metadata"]
     number = name.rpartition("-")[2]
@@ -84,17 +84,17 @@ def keeps_name(pod: Object) -> bool:
     return kind == "StatefulSet" or not is_random
 
 
-def finished(pod: Object) -> bool:
+def has_finished(pod: Object) -> bool:
     return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
 
 
-def ending(pod: Object) -> bool:
-    return finished(pod) or bool(pod["metadata"].get("deletionTimestamp"))
+def is_ending(pod: Object) -> bool:
+    return has_finished(pod) or bool(pod["metadata"].get("deletionTimestamp"))
 
 
 def ready(pod: Object) -> bool:
     conditions = (pod.get("status") or {}).get("conditions") or []
-    return not ending(pod) and any(c["type"] == "Ready" and c["status"] == "True" for c in conditions)
+    return not is_ending(pod) and any(c["type"] == "Ready" and c["status"] == "True" for c in conditions)
 
 
 def workload_of(api: Api, pod: Object) -> tuple[Place, Object] | None:
@@ -110,13 +110,13 @@ def workload_of(api: Api, pod: Object) -> tuple[Place, Object] | None:
     return workload
 
 
-def of_workload(api: Api, owner: Object, resource: str) -> list[Object]:
+def list_workload_pods(api: Api, owner: Object, resource: str) -> list[Object]:
     """The pods of a workload: its selector matches them, and it or one of its ReplicaSets controls them."""
     keepers = [owner, *_replica_sets(api, owner, resource)]
-    return _controlled(api, "pods", owner, {keeper["metadata"]["uid"] for keeper in keepers})
+    return _list_controlled(api, "pods", owner, {keeper["metadata"]["uid"] for keeper in keepers})
 
 
-def settled(api: Api, owner: Object, resource: str) -> bool:
+def is_reconciled(api: Api, owner: Object, resource: str) -> bool:
     """Whether the cluster's controllers have acted on the workload as it is now.
 
     Until then, pods that are ready may still be deleted for a number of replicas that was wanted before.
@@ -130,10 +130,10 @@ def settled(api: Api, owner: Object, resource: str) -> bool:
 def _replica_sets(api: Api, owner: Object, resource: str) -> list[Object]:
     """The ReplicaSets of a Deployment; none for another kind of workload."""
     uid = owner["metadata"]["uid"]
-    return _controlled(api, "replicasets", owner, {uid}) if resource == "deployments" else []
+    return _list_controlled(api, "replicasets", owner, {uid}) if resource == "deployments" else []
 
 
-def _controlled(api: Api, resource: str, owner: Object, uids: set[str]) -> list[Object]:
+def _list_controlled(api: Api, resource: str, owner: Object, uids: set[str]) -> list[Object]:
     """Objects that the selector of `owner` picks and that one of `uids` controls."""
     at, labels = Place(resource, owner["metadata"]["namespace"]), as_query(owner["spec"]["selector"])
     return [item for item in api.every(at, labels=labels) if (controller(item) or {}).get("uid") in uids]
@@ -149,13 +149,14 @@ def as_query(selector: Object) -> str:
     return ",".join(parts)
 
 
-def picks(selector: Object, labels: dict[str, str]) -> bool:
-    """Whether a label selector picks what carries `labels`."""
+def matches_labels(selector: Object, labels: dict[str, str]) -> bool:
     same = all(labels.get(key) == value for key, value in (selector.get("matchLabels") or {}).items())
-    return same and all(_holds(expression, labels) for expression in selector.get("matchExpressions") or [])
+    return same and all(
+        _matches_expression(expression, labels) for expression in selector.get("matchExpressions") or []
+    )
 
 
-def _holds(expression: Object, labels: dict[str, str]) -> bool:
+def _matches_expression(expression: Object, labels: dict[str, str]) -> bool:
     key, values = expression["key"], expression.get("values") or []
     return {
         "In": labels.get(key) in values,
@@ -165,7 +166,7 @@ def _holds(expression: Object, labels: dict[str, str]) -> bool:
     }.get(str(expression["operator"]), False)
 
 
-def why_not_foreign(pods: Iterable[Object]) -> str:
+def why_protected(pods: Iterable[Object]) -> str:
     """Why one of these pods is a part of chaosboard itself; "" where none is."""
     for pod in pods:
         meta = pod["metadata"]
@@ -193,7 +194,7 @@ def why_not_namespace(namespace: str) -> str:
 def why_not_inject(pod: Object) -> str:
     """Why no fault may be injected into the pod; "" where one may."""
     name = pod["metadata"]["name"]
-    if why := why_not_namespace(pod["metadata"]["namespace"]) or why_not_foreign([pod]):
+    if why := why_not_namespace(pod["metadata"]["namespace"]) or why_protected([pod]):
         return why
     if (controller(pod) or {}).get("kind") == "Node":
         return f"The pod {name} is a static pod, which only its kubelet controls."
@@ -204,12 +205,12 @@ def why_not_inject(pod: Object) -> str:
     return ""
 
 
-def life(pod: Object, before: str) -> Life:
-    """The pod and how often its containers were restarted; it ended by how one of them did, or is a new pod."""
+def read_life(pod: Object, before: str) -> Life:
+    """Identifies the pod's current life by its uid and restart count, and says how the life `before` ended."""
     uid, name = pod["metadata"]["uid"], pod["metadata"]["name"]
     containers = (pod.get("status") or {}).get("containerStatuses") or []
     now = f"{uid} {sum(c.get('restartCount', 0) for c in containers)}"
-    exits = tuple(_exits(containers, before, now))
+    exits = tuple(_read_exits(containers, before, now))
     if before in ("", now):
         return Life(now, exits=exits)
     if not before.startswith(f"{uid} "):
@@ -222,19 +223,21 @@ def life(pod: Object, before: str) -> Life:
     )
 
 
-def _exits(containers: list[Object], before: str, now: str) -> Iterator[exit_status.Exit]:
-    """The exits of the container that ended last. Until the kubelet restarts it, the pod keeps its life `now`."""
+def _read_exits(containers: list[Object], before: str, now: str) -> Iterator[exit_status.Exit]:
+    """Yields the exits of the container that ended last, each with the id of the life that it ended."""
 
-    def ends(container: Object) -> list[Object]:
+    def terminations(container: Object) -> list[Object]:
         states = (container.get(key) or {} for key in ("state", "lastState"))
         return [end for state in states if (end := state.get("terminated")) and end.get("finishedAt")]
 
-    last: Object = max(containers, key=lambda one: [end["finishedAt"] for end in ends(one)], default={})
+    last: Object = max(
+        containers, key=lambda one: [end["finishedAt"] for end in terminations(one)], default={}
+    )
     is_down = bool({"terminated", "waiting"} & set(last.get("state") or {}))
     lives = [now] if is_down else []
     if before not in ("", now):
         lives.append(before)
-    for id, end in zip(lives, ends(last), strict=False):
+    for id, end in zip(lives, terminations(last), strict=False):
         # Kubernetes cuts the time to seconds. The end of that second never precedes the cause of the exit.
         ago = time.time() - datetime.fromisoformat(end["finishedAt"]).timestamp() - 1
         signal = exit_status.signal_name(end["signal"]) if end.get("signal") else None

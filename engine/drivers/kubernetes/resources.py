@@ -18,15 +18,15 @@ class _Metrics(Place):
         return f"{METRICS}/namespaces/{self.namespace}/{self.resource}/{self.name}"
 
 
-def counters(api: Api, pod: Object, container: str) -> Counters:
+def read_counters(api: Api, pod: Object, container: str) -> Counters:
     metadata, status = pod["metadata"], containers.status(pod, container)
     specs = [*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ())]
-    limits = (_named(specs, container).get("resources") or {}).get("limits") or {}
+    limits = (_find_by_name(specs, container).get("resources") or {}).get("limits") or {}
     usage: Object = {}
     if "running" in (status.get("state") or {}):
         with suppress(EngineError):  # the cluster has no such API, or the role lacks the right
             metrics = api.call("GET", _Metrics("pods", metadata["namespace"], metadata["name"]), once=True)
-            usage = _named(metrics.get("containers") or [], container).get("usage") or {}
+            usage = _find_by_name(metrics.get("containers") or [], container).get("usage") or {}
     restarts = status.get("restartCount", 0)
     memory, memory_limit = _quantity(usage, "memory"), _quantity(limits, "memory")
     return Counters(
@@ -39,7 +39,7 @@ def counters(api: Api, pod: Object, container: str) -> Counters:
     )
 
 
-def _named(entries: list[Object], name: str) -> Object:
+def _find_by_name(entries: list[Object], name: str) -> Object:
     return next((entry for entry in entries if entry.get("name") == name), {})
 
 

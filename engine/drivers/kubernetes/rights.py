@@ -35,11 +35,11 @@ def why_not_offered(api: Api, capability: type, namespace: str, workload: str) -
     """What the cluster or the credentials lack for the capability; "" for nothing. Raises EngineError."""
     if capability is capabilities.Apply and (why := chaos.why_not_available(api)):
         return why
-    needed = _rights(capability, workload)
+    needed = _required_rights(capability, workload)
     return why_not_allowed(api, [(verb, what, "" if what == "nodes" else namespace) for verb, what in needed])
 
 
-def _rights(capability: type, workload: str) -> tuple[tuple[str, str], ...]:
+def _required_rights(capability: type, workload: str) -> tuple[tuple[str, str], ...]:
     if capability is capabilities.Scale:
         kinds = [PLURALS[workload.partition("/")[0]]] if workload else PLURALS.values()
         return tuple(

@@ -20,7 +20,7 @@ STATUS_LAG = 2.0  # seconds for which a kubelet may still report a container tha
 
 
 def capture(api: Api, pod: Object, container: str) -> Captured:
-    """Raises Refused where the pod's workload would not replace its pods gradually."""
+    """Records the pod's workload for a rollout. Raises Refused if it would not replace its pods gradually."""
     workload = pods.workload_of(api, pod)
     if not workload or workload[0].resource not in pods.PLURALS.values():
         raise Refused(
@@ -28,8 +28,8 @@ def capture(api: Api, pod: Object, container: str) -> Captured:
             "Use restart.",
         )
     at, owner = workload
-    members = pods.of_workload(api, owner, at.resource)
-    if why := pods.why_not_foreign(members):
+    members = pods.list_workload_pods(api, owner, at.resource)
+    if why := pods.why_protected(members):
         raise Refused(why)
     if why := why_not_allowed(api, [("patch", at.resource, at.namespace)]):
         raise Refused(
@@ -38,7 +38,7 @@ def capture(api: Api, pod: Object, container: str) -> Captured:
         )
     _refuse_strategy(owner)
     marks.refuse_other({"kind": at.resource[:-1], **owner})
-    living = [member for member in members if not pods.ending(member)]
+    living = [member for member in members if not pods.is_ending(member)]
     if len(set(map(_revision, living))) > 1:
         raise Refused(
             f"A rollout of {at.name} is under way, so chaosboard can't start another.",
@@ -51,7 +51,7 @@ def capture(api: Api, pod: Object, container: str) -> Captured:
         "container": container,
         "pods": [member["metadata"]["uid"] for member in living],
         "ready": sum(map(pods.ready, living)),
-        "at_once": _at_once(owner),
+        "at_once": _max_unavailable(owner),
     }
 
 
@@ -69,7 +69,7 @@ def _refuse_strategy(owner: Object) -> None:
         raise Refused(f"Can't roll out {name}: its update is partitioned.", "Set the partition to 0.")
 
 
-def _at_once(owner: Object) -> int:
+def _max_unavailable(owner: Object) -> int:
     """Returns how many pods the strategy lets be unavailable. A StatefulSet has no `strategy`, and stops one."""
     default = "25%" if "strategy" in owner["spec"] else 1
     limit = str((_strategy(owner).get("rollingUpdate") or {}).get("maxUnavailable", default))
@@ -83,11 +83,11 @@ def _revision(pod: Object) -> str:
     return str(labels.get("pod-template-hash") or labels.get("controller-revision-hash"))
 
 
-def _at(captured: Captured) -> Place:
+def _workload_place(captured: Captured) -> Place:
     return Place(captured["workload"][0], captured["namespace"], captured["workload"][1])
 
 
-def _patch(metadata: Object, mark: str | None) -> Object:
+def _build_template_patch(metadata: Object, mark: str | None) -> Object:
     return {"metadata": metadata, "spec": {"template": {"metadata": {"annotations": {ROLLOUT: mark}}}}}
 
 
@@ -95,29 +95,31 @@ def _mark_of(pod_or_template: Object) -> str:
     return str(((pod_or_template.get("metadata") or {}).get("annotations") or {}).get(ROLLOUT, ""))
 
 
-def begin(api: Api, captured: Captured, mark: str, until: float) -> None:
+def start_rollout(api: Api, captured: Captured, mark: str, until: float) -> None:
     def edit(owner: Object) -> Object | None:
         if owner["metadata"]["uid"] != captured["uid"]:
             return None
         marks.refuse_other(owner, mark)
-        return _patch(marks.put(mark, until), mark)
+        return _build_template_patch(marks.build_mark_patch(mark, until), mark)
 
-    now = api.change(_at(captured), edit)
-    if now is None or marks.of(now) != mark:
-        raise Unreachable(f"Can't roll out {_at(captured).name}: it was deleted or replaced.", "Try again.")
+    now = api.change(_workload_place(captured), edit)
+    if now is None or marks.read_mark(now) != mark:
+        raise Unreachable(
+            f"Can't roll out {_workload_place(captured).name}: it was deleted or replaced.", "Try again."
+        )
 
 
-def follow(api: Api, captured: Captured, lingered: dict[str, float]) -> Effect:
+def measure_progress(api: Api, captured: Captured, lingered: dict[str, float]) -> Effect:
     """Measures the rollout. `lingered` gets the least seconds for which each old pod ran on after its deletion."""
-    at = _at(captured)
+    at = _workload_place(captured)
     if (owner := api.get(at)) is None:
         return Effect(False, f"{at.name} was deleted")
-    old = {p["metadata"]["uid"]: p for p in pods.of_workload(api, owner, at.resource)}
+    old = {p["metadata"]["uid"]: p for p in pods.list_workload_pods(api, owner, at.resource)}
     deleted_at = captured.setdefault("deleted_at", {})
     ended = []
     for uid in captured["pods"]:
         pod = old.get(uid)
-        if pod and not pods.ending(pod):
+        if pod and not pods.is_ending(pod):
             continue
         since = (now_ns() - deleted_at.setdefault(uid, now_ns())) / NS
         if pod and containers.running_id(pod, captured["container"]):
@@ -131,7 +133,7 @@ def follow(api: Api, captured: Captured, lingered: dict[str, float]) -> Effect:
 
 
 def _shutdown_time(pod: Object | None, container: str) -> float:
-    """Returns a lower bound by the cluster's own times, which are cut to seconds."""
+    """Returns at least how many seconds the container took to exit. The cluster rounds times down."""
     end = containers.status(pod, container).get("state", {}).get("terminated", {}) if pod else {}
     if not (pod and end.get("finishedAt") and pod["metadata"].get("deletionTimestamp")):
         return 0.0
@@ -144,27 +146,31 @@ def revert(api: Api, captured: Captured, mark: str) -> None:
     """Removes the annotation and the mark. Whatever else has changed in the template stays. Idempotent."""
 
     def edit(owner: Object) -> Object | None:
-        is_ours = mark in (marks.of(owner), _mark_of(owner["spec"]["template"]))
-        return _patch(marks.off() if marks.of(owner) == mark else {}, None) if is_ours else None
+        is_ours = mark in (marks.read_mark(owner), _mark_of(owner["spec"]["template"]))
+        return (
+            _build_template_patch(marks.build_unmark_patch() if marks.read_mark(owner) == mark else {}, None)
+            if is_ours
+            else None
+        )
 
-    api.change(_at(captured), edit)
-    owner = api.get(_at(captured))
+    api.change(_workload_place(captured), edit)
+    owner = api.get(_workload_place(captured))
     # A StatefulSet waits forever for a pod that never gets ready, also when its revision is no longer wanted.
-    if owner and _at(captured).resource == "statefulsets":
-        for pod in pods.of_workload(api, owner, "statefulsets"):
-            if _mark_of(pod) == mark and not pods.ready(pod) and not pods.ending(pod):
+    if owner and _workload_place(captured).resource == "statefulsets":
+        for pod in pods.list_workload_pods(api, owner, "statefulsets"):
+            if _mark_of(pod) == mark and not pods.ready(pod) and not pods.is_ending(pod):
                 api.delete(pods.place(pod), pod["metadata"]["uid"])
 
 
-def reverted(api: Api, captured: Captured, mark: str) -> ReadBack:
-    """Gone when neither the workload nor a pod has the annotation, and as many pods are ready as before."""
-    at = _at(captured)
+def verify_reverted(api: Api, captured: Captured, mark: str) -> ReadBack:
+    """Verifies that the rollout's annotation is gone everywhere, and as many pods are ready as before."""
+    at = _workload_place(captured)
     if (owner := api.get(at)) is None:
         return ReadBack(True, f"{at.name} was deleted, and the rollout with it")
-    if mark in (marks.of(owner), _mark_of(owner["spec"]["template"])):
+    if mark in (marks.read_mark(owner), _mark_of(owner["spec"]["template"])):
         return ReadBack(False, f"{at.name} still has the annotation {ROLLOUT}")
-    is_settled = pods.settled(api, owner, at.resource)  # asked before the pods are counted
-    members = pods.of_workload(api, owner, at.resource)
+    is_settled = pods.is_reconciled(api, owner, at.resource)  # asked before the pods are counted
+    members = pods.list_workload_pods(api, owner, at.resource)
     left = sum(_mark_of(pod) == mark for pod in members)
     ready, wanted = sum(map(pods.ready, members)), min(captured["ready"], owner["spec"].get("replicas", 1))
     text = f"{min(ready, wanted)} of {count(wanted, 'pod')} of {at.name} ready"

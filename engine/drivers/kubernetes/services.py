@@ -4,7 +4,7 @@ from engine.drivers.kubernetes.answers import Object
 
 
 def addresses(services: list[Object], pod: Object, port: int) -> list[str]:
-    """host:port of each of the `services` that leads to that port of the pod."""
+    """Returns the host:port of each Service that leads to this port of the pod."""
     labels = (pod["metadata"].get("labels") or {}).items()
     containers = pod["spec"].get("containers") or []
     names = [p.get("name") for c in containers for p in c.get("ports") or [] if p["containerPort"] == port]

@@ -10,14 +10,14 @@ from functools import partial
 from engine import proxy, state
 from engine.drivers import control
 from engine.drivers.local.node_pids import callers_of, key_of
-from engine.drivers.redirect import in_networks
+from engine.drivers.redirect import run_in_networks
 from engine.errors import EngineError, Refused
 from engine.formats.text import join
 from engine.host import actor, processes
 from engine.host.dns import host_names
 from engine.host.namespaces import OWN_NETWORK
 from engine.host.network import networks, nft, packet_queue, ports
-from engine.host.network.segments import packed, text_of
+from engine.host.network.segments import pack_address, text_of
 from engine.host.process_tracking import host_snapshot, newcomers
 from engine.target import Node, join_address, split_address
 from engine.target.capabilities import Captured, Contained
@@ -34,38 +34,40 @@ def why_no_kernel() -> str:
 
 
 class InKernel:
-    """`captured["through"]` is the mark of the actor that stands for a whole run; without it, a fault has its own."""
+    """Intercepts a node's calls with kernel rules. `captured["through"]` is the mark of a run-long actor to reuse."""
 
     def capture(
         self, node: Node, pids: list[int], to: Destination, hows: Sequence[LinkDisturbance]
     ) -> Captured | None:
+        """Records what intercepting the node's calls needs. Returns None if this kernel can't do it."""
         if why_no_kernel():
             return None
         from engine.proxy.outgoing.packets import needs_proxy
 
-        namespace = networks.number(pids[0])
-        addresses = _as_seen(to, namespace) if to.is_service else list(to.addresses)
+        namespace = networks.namespace_inode(pids[0])
+        addresses = _addresses_for_caller(to, namespace) if to.is_service else list(to.addresses)
         if any("until_lookup" in how for how in hows):
             _refuse_unseen_lookups(node, pids[0], to)
         proxied = any(map(needs_proxy, hows))
-        if through := standing(node, to, proxied=proxied):
+        if through := find_standing_actor(node, to, proxied=proxied):
             return {"through": through, "addresses": addresses}
         _refuse_unreadable_rules(pids[0])
         return {
             "namespace": namespace,
             "process": processes.identity(pids[0]),
             "pids": pids,
-            "whole": isinstance(control(node), Contained) and not networks.is_hosts(namespace),
+            "whole": isinstance(control(node), Contained) and not networks.is_host_namespace(namespace),
             "addresses": addresses,
-            "found": _resolved(node, pids[0], to, addresses),
+            "found": _resolve_as_node(node, pids[0], to, addresses),
             "proxied": proxied,
-            "serves": _serves(node, to),
+            "serves": _dependency_key(node, to),
             "origin": newcomers.origin(pids[0])
             if any(how.keys() & {"answer", "cut"} for how in hows)
             else None,
         }
 
     def begin(self, captured: Captured, mark: str) -> str:
+        """Starts the intercepting actor unless one is reused. Returns a note on connections that it resets."""
         if "through" in captured:
             return ""
         actor.start(mark)
@@ -85,23 +87,24 @@ class InKernel:
         outgoing.serve(captured, os.environ[state.MARK], find, alive, actor.acting)
 
     def order(self, node: Node, captured: Captured, mark: str, order: proxy.Order) -> list[proxy.Answer]:
-        return [_call(captured.get("through", mark), {**order, "to": captured["addresses"]})]
+        return [_call_actor(captured.get("through", mark), {**order, "to": captured["addresses"]})]
 
     def end(self, captured: Captured, mark: str) -> None:
         from engine.proxy import in_container
 
         if "through" not in captured:
             with suppress(EngineError):  # `left` tells what is left
-                _call(mark, {"do": "close"})
+                _call_actor(mark, {"do": "close"})
             actor.end(mark)
             in_container.forget(mark)
-            in_networks(captured, lambda: nft.drop(mark), everywhere=captured["whole"])
+            run_in_networks(captured, lambda: nft.drop(mark), everywhere=captured["whole"])
 
     def left(self, captured: Captured, mark: str) -> str:
+        """Describes the processes and firewall tables that the fault has left behind, or returns ""."""
         if "through" in captured:
             return ""
-        tables = in_networks(captured, lambda: mark in nft.marks(), everywhere=captured["whole"])
-        left = actor.left(mark)
+        tables = run_in_networks(captured, lambda: mark in nft.marks(), everywhere=captured["whole"])
+        left = actor.describe_processes(mark)
         return ", ".join([*left, f"the table {nft.table_of(mark)}"] if any(tables) else left)
 
 
@@ -111,9 +114,9 @@ def _refuse_unreadable_rules(pid: int) -> None:
 
 
 def _refuse_unseen_lookups(node: Node, pid: int, to: Destination) -> None:
-    """The calls would stay refused although the node looks the name up."""
+    """Raises Refused if the node's DNS lookups can't be seen, since its calls would then stay blocked."""
     hosts = [split_address(address)[0].lower() for address in to.addresses]
-    names = [host for host in hosts if not packed(host) and host != "localhost"]
+    names = [host for host in hosts if not pack_address(host) and host != "localhost"]
     if not names and not isinstance(control(node), Contained):
         raise Refused(
             f"Can't move {to.name}: it has no host name.",
@@ -126,29 +129,29 @@ def _refuse_unseen_lookups(node: Node, pid: int, to: Destination) -> None:
         )
 
 
-def _call(mark: str, order: proxy.Order) -> proxy.Answer:
+def _call_actor(mark: str, order: proxy.Order) -> proxy.Answer:
     from engine.proxy import in_container
 
     return in_container.call(mark, order)
 
 
-def _serves(node: Node, to: Destination) -> str:
+def _dependency_key(node: Node, to: Destination) -> str:
     return f"{key_of(node)} {to.name}"
 
 
-def standing(node: Node, to: Destination, *, proxied: bool = False) -> str:
-    """The mark of the actor that stands in the way of these calls, and has a link if that is needed; or ""."""
+def find_standing_actor(node: Node, to: Destination, *, proxied: bool = False) -> str:
+    """Returns the mark of a running actor that intercepts these calls (with a proxy if `proxied`), or ""."""
     from engine.proxy import in_container
 
     for mark in in_container.marks():
         with suppress(EngineError):
-            answer = _call(mark, {"do": "hello"})
-            if answer.get("serves") == _serves(node, to) and (answer["proxied"] or not proxied):
+            answer = _call_actor(mark, {"do": "hello"})
+            if answer.get("serves") == _dependency_key(node, to) and (answer["proxied"] or not proxied):
                 return mark
     return ""
 
 
-def _as_seen(service: Destination, namespace: int) -> list[str]:
+def _addresses_for_caller(service: Destination, namespace: int) -> list[str]:
     """The addresses of a service for a caller in the network `namespace`.
 
     A server of this host that listens on all addresses has them all. In another network, loopback is another place.
@@ -161,7 +164,11 @@ def _as_seen(service: Destination, namespace: int) -> list[str]:
         if host in ("localhost", *LOOPBACK) or (port in everywhere and (host in here or is_loopback(host))):
             others = (*LOOPBACK, *here) if port in everywhere else LOOPBACK
             known += [(other, port) for other in others]
-    seen = (end for end in dict.fromkeys(known) if namespace == networks.number() or not is_loopback(end[0]))
+    seen = (
+        end
+        for end in dict.fromkeys(known)
+        if namespace == networks.namespace_inode() or not is_loopback(end[0])
+    )
     return [join_address(host, port) for host, port in seen]
 
 
@@ -172,13 +179,15 @@ def _ports_on_all_addresses() -> set[int]:
 
 
 def is_loopback(host: str) -> bool:
-    return host == "localhost" or bool((number := packed(host)) and ipaddress.ip_address(number).is_loopback)
+    return host == "localhost" or bool(
+        (number := pack_address(host)) and ipaddress.ip_address(number).is_loopback
+    )
 
 
-def _resolved(node: Node, pid: int, to: Destination, addresses: list[str]) -> dict[str, list[str]]:
-    """The addresses of the host names, as the node finds them. Raises Refused where no call could be hit, or none may."""
+def _resolve_as_node(node: Node, pid: int, to: Destination, addresses: list[str]) -> dict[str, list[str]]:
+    """Resolves the host names as the node would. Raises Refused if none resolves or one is protected."""
     ends = [(host.lower(), port) for host, port in map(split_address, addresses)]
-    names = sorted({host for host, _ in ends if not packed(host)})
+    names = sorted({host for host, _ in ends if not pack_address(host)})
     with ThreadPoolExecutor(MAX_LOOKUPS, "names") as pool:
         numbers = pool.map(partial(host_names.look_up, pid), names)
     found = {name: sorted(map(text_of, each)) for name, each in zip(names, numbers, strict=True)}
@@ -193,7 +202,7 @@ def _resolved(node: Node, pid: int, to: Destination, addresses: list[str]) -> di
         )
     for number, port in reached:
         try:
-            if not (is_loopback(number) and networks.elsewhere(pid)):
+            if not (is_loopback(number) and networks.is_in_other_network(pid)):
                 reach.check(number, port)
         except reach.Forbidden as error:
             raise Refused(f"Can't inject faults into calls to {to.name}: {error.strerror}.") from None

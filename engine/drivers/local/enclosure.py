@@ -11,7 +11,7 @@ from engine.drivers.local import followed_node
 from engine.drivers.local.node_managers import managers_of
 from engine.drivers.local.node_pids import known_pids
 from engine.drivers.shared import peer_connections
-from engine.drivers.shared.queued_packets import resolved
+from engine.drivers.shared.queued_packets import resolve_node_ips
 from engine.errors import EngineError, Refused
 from engine.host.network import networks, packet_queue
 from engine.target import Node
@@ -19,7 +19,8 @@ from engine.target.capabilities import Captured
 
 
 def capture(node: Node, packets: Captured, inside: Sequence[Node]) -> Captured:
-    """Adds to what `capture_packets` has returned. Raises Refused if the node's calls can't be told from others.
+    """Adds to a packet capture the nodes `inside` that stay reachable. Raises Refused if the node's calls can't be told
+    from others.
 
     An address passes only if it belongs to a node inside and to nothing else, so never one of this host.
     The processes of this host pass only in a network that they share with the node, where their sockets tell.
@@ -27,17 +28,17 @@ def capture(node: Node, packets: Captured, inside: Sequence[Node]) -> Captured:
     pids, of_host = packets["pids"], networks.addresses("/proc/self/ns/net")
     addresses, members, followed = set[str](), [], []
     for peer in inside:
-        known = _addresses(peer)
-        peer = _with_driver(peer, is_here=any(_is_of_host(address, of_host) for address in known))
+        known = _resolve_or_empty(peer)
+        peer = _add_process_driver(peer, is_here=any(_is_host_address(address, of_host) for address in known))
         theirs = known_pids(peer)
-        if theirs and networks.number(theirs[0]) == packets["namespace"]:
-            members.append(peer_connections.member(peer, theirs, known))
+        if theirs and networks.namespace_inode(theirs[0]) == packets["namespace"]:
+            members.append(peer_connections.describe_member(peer, theirs, known))
             followed.append(followed_node.capture(peer, theirs))
             continue
-        members.append(peer_connections.member(peer, [], known))
+        members.append(peer_connections.describe_member(peer, [], known))
         addresses.update(networks.addresses(f"/proc/{theirs[0]}/ns/net") if theirs else known)
     enclosure = {
-        "addresses": sorted(address for address in addresses if not _is_of_host(address, of_host)),
+        "addresses": sorted(address for address in addresses if not _is_host_address(address, of_host)),
         "listeners": [listener for member in members for listener in member["listeners"]],
         "followed": followed,
     }
@@ -46,28 +47,28 @@ def capture(node: Node, packets: Captured, inside: Sequence[Node]) -> Captured:
         return packets
     if refusal := packet_queue.refusal():
         raise Refused(f"Can't cut off the calls of {node.name}: {refusal.message}", refusal.remedy)
-    own = peer_connections.member(node, pids, packets["mine"])
-    return packets | {"members": [own], "users": _users([*pids, *managers_of(pids)])}
+    own = peer_connections.describe_member(node, pids, packets["mine"])
+    return packets | {"members": [own], "users": _effective_uids([*pids, *managers_of(pids)])}
 
 
-def _addresses(peer: Node) -> list[str]:
+def _resolve_or_empty(peer: Node) -> list[str]:
     with suppress(EngineError):  # its name does not resolve while it is down
-        return resolved(peer)
+        return resolve_node_ips(peer)
     return []
 
 
-def _with_driver(peer: Node, *, is_here: bool) -> Node:
-    """A remote host knows only the address of a peer, at which it finds one of its own processes."""
+def _add_process_driver(peer: Node, *, is_here: bool) -> Node:
+    """Gives a peer on this host that has no driver one that finds its process by its port."""
     if peer.control or not is_here:
         return peer
     return replace(peer, control="process", control_params={"port": peer.own_endpoint[1]})
 
 
-def _is_of_host(address: str, of_host: Sequence[str]) -> bool:
+def _is_host_address(address: str, of_host: Sequence[str]) -> bool:
     return address in of_host or ipaddress.ip_address(address).is_loopback
 
 
-def _users(pids: Sequence[int]) -> list[int]:
+def _effective_uids(pids: Sequence[int]) -> list[int]:
     users = set()
     for pid in pids:
         with suppress(psutil.Error):  # it has just ended

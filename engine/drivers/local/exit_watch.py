@@ -19,11 +19,11 @@ from engine.target import WORKER, Node
 APPLICATIONS = ("", "http", "grpc", "tcp", WORKER)
 MAX_LAG = 5 * 10**9  # ns by which a manager's exit may precede the poll before; more is a wrong clock
 RETRY_INTERVAL = 5.0  # seconds without a question to a host that gave no answer
-_served: dict[str, "ExitWatch"] = {}  # the watches of runs on other hosts, by id
+_remote_watches: dict[str, "ExitWatch"] = {}  # the watches of runs on other hosts, by id
 
 
 class ExitWatch:
-    """Both sources may report the same exit, each once. It has the same `life` then."""
+    """Collects a node's exits from its driver and the kernel. An exit that both report has the same `life`."""
 
     def __init__(self, node: Node, *, is_light: bool = False) -> None:
         """A light watch follows only the main process that a poll finds: no workers, and no short-lived successors."""
@@ -47,10 +47,10 @@ class ExitWatch:
         self._retry_at = 0.0
 
     def poll(self, node: Node, *, last: bool = False) -> tuple[Life | None, list[exit_status.Exit]]:
-        """The present life, if the driver can tell it now, and the new exits. The `last` poll ends the watch."""
+        """Returns the node's current life, if known, and its new exits. The `last` poll ends the watch."""
         driver, life = control(node), None
         if isinstance(driver, RemoteDriver):
-            return self._ask(driver, node, last)
+            return self._poll_remote(driver, node, last)
         with suppress(EngineError):  # the kernel still reports the exit of a container that was removed
             life = driver.life(node, self._latest.id) if driver else None
         if life and life.id:
@@ -62,9 +62,10 @@ class ExitWatch:
                 exit_monitor.MONITOR.follow(self.lineage, life.pid)
         seen = exit_monitor.MONITOR.exits(self.lineage, last=last)
         exits = [replace(end, life=self._lives.get(end.life, end.life)) for end in seen]
-        return life, exits + (self._remembered(life) if life else [])
+        return life, exits + (self._new_driver_exits(life) if life else [])
 
-    def _remembered(self, life: Life) -> list[exit_status.Exit]:
+    def _new_driver_exits(self, life: Life) -> list[exit_status.Exit]:
+        """Returns the driver's unreported exits, with their times clamped to about the last poll interval."""
         new = [end for end in life.exits if end.life not in self._reported]
         self._reported.update(end.life for end in new)
         before, self._polled_at = self._polled_at, now_ns()
@@ -72,7 +73,7 @@ class ExitWatch:
             return []  # they are older than the watch
         return [replace(end, at=min(max(end.at, before - MAX_LAG), self._polled_at)) for end in new]
 
-    def _ask(
+    def _poll_remote(
         self, driver: RemoteDriver, node: Node, last: bool
     ) -> tuple[Life | None, list[exit_status.Exit]]:
         if time.monotonic() < self._retry_at:
@@ -95,11 +96,11 @@ class ExitWatch:
 
 
 def serve(id: str, node: Node, *, last: bool) -> Json:
-    """Polls for a run on another host."""
-    for key, watch in list(_served.items()):
+    """Polls a node's exits on behalf of a run on another host, and returns them as JSON."""
+    for key, watch in list(_remote_watches.items()):
         if time.monotonic() - watch.lineage.asked_at > exit_monitor.ABANDONED:
-            _served.pop(key, None)
-    watch = _served.get(id) or _served.setdefault(id, ExitWatch(node))
+            _remote_watches.pop(key, None)
+    watch = _remote_watches.get(id) or _remote_watches.setdefault(id, ExitWatch(node))
     life, exits = watch.poll(node, last=last)
     return {
         "life": [life.id, life.ended, life.age] if life else None,

@@ -36,7 +36,7 @@ def _identities(pids: Iterable[int]) -> list[processes.Identity]:
     return found
 
 
-def _launch(pid: int) -> tuple[str, str, bytes]:
+def _launch_signature(pid: int) -> tuple[str, str, bytes]:
     """Returns the program, the working directory and the command line, which a restart usually repeats."""
     program, folder = (processes.link(f"/proc/{pid}/{name}") for name in ("exe", "cwd"))
     return program, folder, lineage.read(pid, "cmdline")
@@ -51,7 +51,7 @@ class _Program:
 
     def __init__(self, known: list[processes.Identity]) -> None:
         self.known = known
-        self._launch = _launch(known[0]["pid"]) if self.runs else None
+        self._launch = _launch_signature(known[0]["pid"]) if self.runs else None
         self._successors: list[int] = []
 
     @property
@@ -63,21 +63,23 @@ class _Program:
         return [*(process["pid"] for process in self.known), *self._successors]
 
     def update(self, found: Sequence[int], newcomers: Collection[int]) -> None:
-        """Keeps workers that outlive the main process. Until that is `found`, one that was started alike stands in."""
+        """Updates the known processes. While the main one is down, newcomers with its command stand in."""
         current = _identities(found) or self.known[:1]
         self.known = current + [old for old in self.known if old not in current and _is_running(old)]
         if self.runs:
-            self._launch, self._successors = _launch(self.known[0]["pid"]), []
+            self._launch, self._successors = _launch_signature(self.known[0]["pid"]), []
         else:
             self._successors = [pid for pid in newcomers if self._is_successor(pid)]
 
     def _is_successor(self, pid: int) -> bool:
-        """A fork of another node that was started alike is not a successor."""
-        return _launch(pid) == self._launch and self._launch not in map(_launch, processes.ancestors(pid))
+        """Returns whether the process has this program's command, and is not a fork of another such one."""
+        return _launch_signature(pid) == self._launch and self._launch not in map(
+            _launch_signature, processes.ancestors(pid)
+        )
 
 
 class FollowedNode:
-    """The manager stays a part of the node while the server is down, and the server while the manager is."""
+    """Tracks a node's server and failover manager. Each stays part of the node while the other is down."""
 
     def __init__(self, captured: Json) -> None:
         self._node, self._data = None, captured["data"]
@@ -117,7 +119,7 @@ class FollowedNode:
         return list(dict.fromkeys(each for pid in known for each in (pid, *processes.descendants(pid))))
 
     def search(self) -> None:
-        """Asks the node's driver, which may take its time."""
+        """Refreshes the node's processes by asking its driver, which may be slow."""
         running, was_incomplete = set(psutil.pids()), self._is_incomplete
         server: list[int] = []
         with suppress(EngineError):  # the node is down

@@ -26,12 +26,14 @@ def managers_of(pids: Sequence[int]) -> list[int]:
         return []
     if found := family.processes_of(pids):
         return found
-    parents = list(_named_as_managers([*pids, *processes.ancestors(pids[0])]))
-    helpers = _named_as_managers([child for parent in parents for child in processes.descendants(parent)])
+    parents = list(_filter_by_manager_name([*pids, *processes.ancestors(pids[0])]))
+    helpers = _filter_by_manager_name(
+        [child for parent in parents for child in processes.descendants(parent)]
+    )
     return sorted({*parents, *helpers})
 
 
-def _named_as_managers(pids: Sequence[int]) -> Iterator[int]:
+def _filter_by_manager_name(pids: Sequence[int]) -> Iterator[int]:
     for pid in pids:
         with suppress(psutil.Error):
             if psutil.Process(pid).name() in failover.list_parents():
@@ -87,4 +89,4 @@ def _member_ports(pids: Sequence[int]) -> list[int]:
     server = local_servers.of_process(pids[0])
     others = filter(None, (other.find_pid() for other in server.find_relatives())) if server else ()
     members = [list(pids), *([pid] for pid in others)]
-    return networks.listening([pid for own in members for pid in (*own, *managers_of(own))], pids[0])
+    return networks.listening_ports([pid for own in members for pid in (*own, *managers_of(own))], pids[0])

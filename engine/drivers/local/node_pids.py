@@ -13,7 +13,7 @@ from engine.target.capabilities import Family, Pids
 
 
 def key_of(node: Node) -> str:
-    """The same text for the same node, also after a restart."""
+    """Returns a key that identifies the node, also across restarts."""
     return f"{node.name} {json.dumps(node.control_params, sort_keys=True)}"
 
 
@@ -39,7 +39,7 @@ def known_pids(node: Node) -> list[int]:
 
 
 def callers_of(node: Node, addresses: Iterable[str]) -> list[int]:
-    """The processes that make the node's calls to these addresses: those to etcd are Patroni's, not its server's."""
+    """Returns the pids that make the node's calls to these addresses, such as Patroni's for etcd."""
     pids, ports = pids_of(node), {address.rpartition(":")[2] for address in addresses}
     apart = [pid for pid in managers_of(pids) if pid not in pids]
     if apart and any(address.rpartition(":")[2] in ports for address in coordinators(pids)):

@@ -68,20 +68,20 @@ class Supervision(ABC):
         self._driver.stop(self._captured, self._grace)
 
     def start(self) -> None:
-        """Idempotent."""
+        """Starts the node unless it already runs."""
         self._driver.start(self._node, self._captured)
 
     def restart_once(self) -> None:
-        """Neither waits for the new process to work, nor minds if it fails."""
+        """Stops and starts the node, without waiting for the new process to work."""
         self.stop()
         self.start()
 
     @abstractmethod
     def state(self) -> State:
-        """Raises EngineError where the manager can't be asked now."""
+        """Returns whether the node runs, and who would restart it. Raises EngineError if unknown."""
 
 
-def of(driver: Driver, node: Node, captured: Captured) -> Supervision:
+def supervision_for(driver: Driver, node: Node, captured: Captured) -> Supervision:
     if isinstance(driver, Docker):
         return _Container(driver, node, captured)
     is_unit = isinstance(driver, Systemd) or captured["unit"][1]
@@ -89,7 +89,9 @@ def of(driver: Driver, node: Node, captured: Captured) -> Supervision:
 
 
 def can_refuse_first_call(node: Node) -> bool:
-    """A link or `exec` notices a new process too late, and a new container has a new network."""
+    """Returns whether a restarted node's very first call can be refused. Only kernel rules on a host process are early
+    enough.
+    """
     return isinstance(control(node), Process | Systemd) and way_of(node) in ("kernel", "down")
 
 
@@ -99,6 +101,7 @@ class _Container(Supervision):
             return containers.inspect(api, self._captured["id"]) or {}
 
     def capture(self) -> Captured:
+        """Records the seconds that Docker gives the container to stop."""
         grace = self._inspect().get("Config", {}).get("StopTimeout")
         if grace is None:
             return {"grace": DOCKER_GRACE}
@@ -109,9 +112,11 @@ class _Container(Supervision):
         if not attrs or self._captured["task"] or containers.manager_of(attrs):  # another one replaces it
             life = self._driver.life(self._node, "")
             return State(life.id, life.pid)
-        now, manager = attrs["State"], "" if containers.policy_of(attrs) == "no" else "Docker"
+        now, manager = attrs["State"], "" if containers.restart_policy_of(attrs) == "no" else "Docker"
         if containers.is_up(attrs):
-            return State(now["StartedAt"], now["Pid"] if containers.is_here(attrs["Id"], now["Pid"]) else 0)
+            return State(
+                now["StartedAt"], now["Pid"] if containers.is_on_this_host(attrs["Id"], now["Pid"]) else 0
+            )
         return State("", 0, math.inf if now["Restarting"] else LAG, manager)
 
 
@@ -126,10 +131,14 @@ class _Unit(Supervision):
         return Systemd(unit=unit, user_manager=user)
 
     def stop(self) -> None:
-        """A restart also works for a transient unit, and starts the units that stop along with it."""
+        """Restarts the unit, which also works for a transient one and restarts its dependents. Kills it after the grace
+        period.
+        """
         unit, main = self._unit, self._captured["family"][:1]
-        systemctl.order(unit.user_manager, "reset-failed", "--", unit.unit)  # earlier faults count as starts
-        systemctl.order(unit.user_manager, "restart", "--no-block", "--", unit.unit)
+        systemctl.run_systemctl(
+            unit.user_manager, "reset-failed", "--", unit.unit
+        )  # earlier faults count as starts
+        systemctl.run_systemctl(unit.user_manager, "restart", "--no-block", "--", unit.unit)
         if not wait_until(lambda: all(processes.status(each) == "gone" for each in main), self._grace):
             self._driver.signal(self._captured, "KILL")
 
@@ -146,6 +155,7 @@ class _Unit(Supervision):
 
 class _Process(Supervision):
     def capture(self) -> Captured:
+        """Records the signal and the grace period with which the process is stopped gracefully."""
         main, title = self._captured["family"][0], ""
         program = supervisord.find(main["pid"])
         with suppress(psutil.Error, IndexError):
@@ -160,23 +170,27 @@ class _Process(Supervision):
             "grace": program["grace"] if program else GRACE,
         }
 
-    def _program_state(self) -> str:
+    def _supervisord_state(self) -> str:
         program = self._captured["supervisord"]
         return supervisord.state(program) if program else ""
 
     def start(self) -> None:
-        """By default, supervisord does not restart a program that has exited with status 0."""
-        if self._program_state():
+        """Starts the process, through supervisord if it has one, which ignores an exit with status 0."""
+        if self._supervisord_state():
             self._driver.finish_shutdown(self._captured)
-            wait_until(lambda: self._pid() > 0 or self._program_state() != "RUNNING", 2 * LAG)
-            if self._program_state() in supervisord.RESTING:
+            wait_until(lambda: self._pid() > 0 or self._supervisord_state() != "RUNNING", 2 * LAG)
+            if self._supervisord_state() in supervisord.RESTING:
                 supervisord.start(self._captured["supervisord"])
         else:
             super().start()
 
     def restart_once(self) -> None:
-        """A supervisor that can't be asked for a start may take a graceful exit as the end of its work."""
-        if self._parent_restarts() and not self._program_state() and not managers.of(self._captured):
+        """Restarts the process. Kills it if its supervisor might take a graceful exit as final."""
+        if (
+            self._parent_restarts()
+            and not self._supervisord_state()
+            and not managers.from_captured(self._captured)
+        ):
             self._driver.signal(self._captured, "KILL")
         else:
             self.stop()
@@ -186,7 +200,7 @@ class _Process(Supervision):
     def _pid(self) -> int:
         return int(self._driver.current(self._node, self._captured))
 
-    def _parent(self) -> int:
+    def _supervisor_pid(self) -> int:
         place = self._captured["place"]
         pid = successors.supervisor_of(place)
         return 0 if not pid or scripts.has_moved_on(pid, place["since"]) else pid
@@ -198,12 +212,12 @@ class _Process(Supervision):
     def state(self) -> State:
         if pid := self._pid():
             return State(str(pid), pid)
-        if manager := managers.of(self._captured):
+        if manager := managers.from_captured(self._captured):
             is_resting = isinstance(manager, Pm2) and manager.is_resting()
             return State("", 0, PARENT_PATIENCE if is_resting else math.inf, manager.name)
-        if program := self._program_state():
+        if program := self._supervisord_state():
             return State("", 0, LAG if program in supervisord.RESTING else math.inf, "supervisord")
-        if not self._parent():
+        if not self._supervisor_pid():
             return State("", 0, LAG, has_parent=False)
         patience = SUPERVISOR_PATIENCE if self._parent_restarts() else PARENT_PATIENCE
         return State("", 0, patience, "supervisord" if self._captured["supervisord"] else "")

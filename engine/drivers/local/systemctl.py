@@ -60,8 +60,8 @@ def why_not_available(user: bool) -> str:
     return ""
 
 
-def order(user: bool, *arguments: str) -> str:
-    """What `systemctl ARGUMENTS` prints. Raises Unreachable where systemd does not answer, else EngineError."""
+def run_systemctl(user: bool, *arguments: str) -> str:
+    """Runs `systemctl` and returns its output. Raises Unreachable if systemd is silent, else EngineError."""
     if why := why_not_available(user):
         raise Unreachable(why, "Use the process driver.")
     command = ["systemctl", "--no-pager", "--no-ask-password", *(["--user"] if user else []), *arguments]
@@ -92,9 +92,9 @@ def start(user: bool, unit: str, *flags: str) -> None:
     """
     if show(user, unit)["Transient"] != "yes":  # systemd would forget it
         with contextlib.suppress(EngineError):
-            order(user, "reset-failed", "--", unit)
+            run_systemctl(user, "reset-failed", "--", unit)
     waits = show(user, unit)["SubState"] == "auto-restart"
-    order(user, "restart" if waits else "start", *flags, "--", unit)
+    run_systemctl(user, "restart" if waits else "start", *flags, "--", unit)
 
 
 def is_up(unit: Unit) -> bool:
@@ -115,17 +115,17 @@ def is_lifeline(unit: str) -> bool:
 
 @host_snapshot.once
 def show(user: bool, unit: str) -> dict[str, str]:
-    """The properties of SHOWN; for a unit that is not there, LoadState is not-found."""
-    return parse(order(user, "show", f"--property={','.join(SHOWN)}", "--", unit))
+    """Returns the unit's properties. LoadState is `not-found` if there is no such unit."""
+    return parse_properties(run_systemctl(user, "show", f"--property={','.join(SHOWN)}", "--", unit))
 
 
-def parse(printed: str) -> dict[str, str]:
+def parse_properties(printed: str) -> dict[str, str]:
     properties = dict.fromkeys(SHOWN, "")
     properties.update(line.partition("=")[::2] for line in printed.splitlines() if "=" in line)
     return properties
 
 
-def ending(unit: dict[str, str]) -> str:
+def describe_exit(unit: dict[str, str]) -> str:
     """How a unit that does not run ended, in words; "" where it was stopped."""
     status = unit["ExecMainStatus"]
     return {
@@ -162,7 +162,7 @@ def pids(group: str) -> list[int]:
 
 def folders(group: str) -> list[str]:
     """The directories that limit the processor time and the memory of a control group, on cgroup v2 or v1."""
-    roots = [GROUPS] if unified() else [GROUPS / "cpu", GROUPS / "memory"]
+    roots = [GROUPS] if has_only_cgroup_v2() else [GROUPS / "cpu", GROUPS / "memory"]
     return [str(root / group.strip("/")) for root in roots if group.strip("/")]
 
 
@@ -173,18 +173,17 @@ def _lines(file: Path) -> list[str]:
         return []  # the group went away meanwhile
 
 
-def unified() -> bool:
-    """Whether this host has cgroup v2 alone."""
+def has_only_cgroup_v2() -> bool:
     return (GROUPS / "cgroup.controllers").exists()
 
 
-def freezable(group: str) -> bool:
+def is_freezable(group: str) -> bool:
     """Whether the kernel freezes the group as a whole: on cgroup v2."""
     return (GROUPS / group.strip("/") / "cgroup.freeze").exists()
 
 
 def unit_of(pid: int) -> tuple[bool, str]:
-    """(whether it belongs to a user's systemd, the service) whose main process `pid` is; the service is "" without one."""
+    """Returns (is a user unit, service name) for the service whose main process is `pid`, or "" as name."""
     user, unit = group_of(pid)
     try:
         return user, unit if unit and main_pids(user, [unit]).get(unit) == pid else ""
@@ -193,7 +192,7 @@ def unit_of(pid: int) -> tuple[bool, str]:
 
 
 def group_of(pid: int) -> tuple[bool, str]:
-    """As `unit_of`, of any process of the service."""
+    """Returns (is a user unit, service name) for the service that contains `pid`, or "" as name."""
     try:
         groups = [line.split(":", 2)[1:] for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines()]
     except OSError:
@@ -208,10 +207,10 @@ def main_pids(user: bool, units: Sequence[str]) -> dict[str, int]:
     return {unit["Id"]: pid for unit in show_all(user, units) if (pid := int(unit["MainPID"] or 0))}
 
 
-def matching(user: bool, pattern: str) -> list[dict[str, str]]:
+def find_services(user: bool, pattern: str) -> list[dict[str, str]]:
     """The properties of the services whose names match the pattern, without those that were stopped. Raises EngineError."""
     states = "--state=active,reloading,activating,deactivating,failed"
-    listed = order(
+    listed = run_systemctl(
         user, "list-units", "--plain", "--full", "--no-legend", "--type=service", states, "--", pattern
     )
     names = [line.split()[0] for line in listed.splitlines() if line.strip()]
@@ -220,15 +219,15 @@ def matching(user: bool, pattern: str) -> list[dict[str, str]]:
 
 @host_snapshot.once
 def show_all(user: bool, units: Sequence[str], more: Sequence[str] = ()) -> list[Unit]:
-    """As `show` for each unit, with `more` properties."""
+    """Returns the usual and `more` properties of each unit."""
     if not units:
         return []
-    printed = order(user, "show", f"--property={','.join((*SHOWN, *more))}", "--", *units)
-    return [parse(block) for block in printed.split("\n\n")]
+    printed = run_systemctl(user, "show", f"--property={','.join((*SHOWN, *more))}", "--", *units)
+    return [parse_properties(block) for block in printed.split("\n\n")]
 
 
-def quota(shown: str) -> str:
-    """CPUQuota= as a unit file has it, from how CPUQuotaPerSecUSec is shown: `200ms`, `1s 500ms`, `infinity`."""
+def to_cpu_quota(shown: str) -> str:
+    """Converts a CPUQuotaPerSecUSec value such as `200ms` to a CPUQuota= percentage, or "" for no limit."""
     if shown in ("", "infinity"):
         return ""
     seconds = units.parse(shown, "duration")

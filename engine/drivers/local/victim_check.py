@@ -24,7 +24,7 @@ def why_not_node(node: Node, kind: str, name: str, pids: Sequence[int]) -> str:
     if node.absent or node.portless:
         return ""
     host = node.own_endpoint[0]
-    if pids and networks.elsewhere(pids[0]):
+    if pids and networks.is_in_other_network(pids[0]):
         return _why_not_in_its_network(node, name, pids)
     if not processes.is_this_host(host):
         return f"{node.name} is at {host}, which is not this host; its {kind} cannot be controlled from here."
@@ -38,7 +38,7 @@ def why_not_served_by(node: Node, name: str, pids: Collection[int]) -> str:
     """
     host, port = node.own_endpoint
     sockets = address_owners.sockets_at(address_owners.local_ips(host), port)
-    if address_owners.holding(pids, sockets):
+    if address_owners.pids_holding(pids, sockets):
         return ""
     owners = address_owners.pids_at(host, port)
     if not owners.isdisjoint(pids):  # it has begun to listen meanwhile
@@ -46,23 +46,24 @@ def why_not_served_by(node: Node, name: str, pids: Collection[int]) -> str:
     if own := [address for address in listening.addresses(pids) if split_address(address)[1] == port]:
         return f"{node.name} is at {node.own_address}, but {name} listens at {join(own)}. {REMEDY}"
     if owners:
-        return _used_by(min(owners), port, name)
+        return _port_in_use_message(min(owners), port, name)
     if sockets and _are_readable(pids):
         return f"Port {port} is used by a process that chaosboard can't see, not by {name}. {REMEDY}"
     return ""
 
 
 def why_not_forwarded_to(node: Node, name: str) -> str:
-    """Returns why an address of this host doesn't lead into another network: a server here answers it. Else ""."""
+    """Returns which local server answers the node's address in place of a port forwarder, or ""."""
     host, port = node.own_endpoint
     for pid in address_owners.eldest(address_owners.pids_at(host, port)):
         with suppress(psutil.Error):
             if not (footprints.is_forwarder(pid) or psutil.Process(pid).name() in processes.HOST_LIFELINES):
-                return _used_by(pid, port, name)
+                return _port_in_use_message(pid, port, name)
     return ""
 
 
 def _why_not_in_its_network(node: Node, name: str, pids: Sequence[int]) -> str:
+    """Returns why processes in another network namespace don't serve the node's address, or ""."""
     host, port = node.own_endpoint
     if address_owners.local_ips(host):
         return why_not_forwarded_to(node, name)
@@ -76,12 +77,12 @@ def _why_not_in_its_network(node: Node, name: str, pids: Sequence[int]) -> str:
     if ips.isdisjoint(own):
         return f"{node.name} is at {host}, but {name} is in a network without that address. {REMEDY}"
     sockets = address_owners.sockets_at(ips.intersection(own), port, pids[0])
-    if sockets and not address_owners.holding(pids, sockets) and _are_readable(pids):
+    if sockets and not address_owners.pids_holding(pids, sockets) and _are_readable(pids):
         return f"Port {port} is used by another process, not by {name}. {REMEDY}"
     return ""
 
 
-def _used_by(pid: int, port: int, name: str) -> str:
+def _port_in_use_message(pid: int, port: int, name: str) -> str:
     return f"Port {port} is used by {processes.describe(pid)}, not by {name}."
 
 

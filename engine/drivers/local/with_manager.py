@@ -29,7 +29,7 @@ from engine.target.capabilities import Captured, Contained, ReadBack
 KEY = "with_manager"  # in `captured`
 
 
-def around(driver: Any, node: Node) -> Any:
+def wrap_with_manager(driver: Any, node: Node) -> Any:
     """Returns the driver that also controls the node's manager, or else `driver`. Raises Refused or Unreachable."""
     if not isinstance(driver, Process | Systemd):
         return driver
@@ -49,7 +49,7 @@ def around(driver: Any, node: Node) -> Any:
     return driver
 
 
-def of(driver: Any, captured: Captured) -> Any:
+def driver_for_capture(driver: Any, captured: Captured) -> Any:
     """Returns the driver that has made this capture."""
     return WithManager(**captured[KEY]) if KEY in captured else driver
 
@@ -91,7 +91,7 @@ class WithManager(Driver):
         return control(self.manager_node)
 
     def _manager(self) -> Any:
-        return managers.of({"manager": self.manager})
+        return managers.from_captured({"manager": self.manager})
 
     def server(self) -> list[Identity]:
         """Returns the processes that the server has now, the main one first."""
@@ -125,9 +125,9 @@ class WithManager(Driver):
         """Stops a server that has outlived its manager. It is not the manager's child."""
         if server := self.server():
             processes.send(server[0], shutdowns.signal_for(server[0]))
-            if not wait_until(lambda: not processes.grown(server), grace):
+            if not wait_until(lambda: not processes.current_family(server), grace):
                 holding.kill(server[0]["pid"])
-                wait_until(lambda: not processes.grown(server), processes.KILL_TIMEOUT)
+                wait_until(lambda: not processes.current_family(server), processes.KILL_TIMEOUT)
 
     def start(self, node: Node, captured: Captured) -> None:
         self.manager_driver.start(self.manager_node, captured)
@@ -147,7 +147,7 @@ class WithManager(Driver):
         return running
 
     def works(self, node: Node, captured: Captured) -> ReadBack:
-        """The node works once the manager has made its server the leader or a follower."""
+        """Verifies that the manager runs, and has made its server the leader or a follower."""
         answer: ReadBack = self.manager_driver.works(self.manager_node, captured)
         if not answer.gone:
             return answer

@@ -32,6 +32,7 @@ class Location(TypedDict, total=False):
 
 
 def locate(node: Node) -> Location:
+    """Returns the driver for the container, unit or process that serves the node, or why there is none."""
     host, port = node.own_endpoint
     location = Location(host_name=os.uname().nodename)
     if not (ips := address_owners.local_ips(host)):
@@ -43,7 +44,9 @@ def locate(node: Node) -> Location:
     elif pid:
         driver, runs_as = _unit_or_process(pid, port)
     else:
-        return location | _unseen(node, is_listening=bool(address_owners.sockets_at(ips, port)))
+        return location | _explain_missing_server(
+            node, is_listening=bool(address_owners.sockets_at(ips, port))
+        )
     ((name, params),) = driver.items()
     found = replace(node, control=name, control_params=params)
     if (there := control(found)) and (why := there.why_not_inject(found)):
@@ -52,7 +55,7 @@ def locate(node: Node) -> Location:
 
 
 def _unit_or_process(pid: int, port: int) -> tuple[dict[str, Json], str]:
-    """A unit is the node if its main process is the server, or the server's failover manager."""
+    """Returns a driver and a label for the server: its unit if that runs it or its manager, else its process."""
     for main in (pid, *node_managers.managers_of([pid])):
         is_of_user, unit = systemctl.unit_of(main)
         if unit and systemctl.group_of(pid) == (is_of_user, unit):
@@ -60,7 +63,7 @@ def _unit_or_process(pid: int, port: int) -> tuple[dict[str, Json], str]:
     return {"process": {"port": port}}, f"{psutil.Process(pid).name()}, pid {pid}"
 
 
-def _unseen(node: Node, *, is_listening: bool) -> Location:
+def _explain_missing_server(node: Node, *, is_listening: bool) -> Location:
     port, host = node.own_endpoint[1], os.uname().nodename
     if is_listening and os.geteuid():
         return Location(

@@ -24,7 +24,7 @@ def container_at(ips: Collection[str], port: int, pid: int | None) -> Container 
     is_published = pid is None or footprints.is_forwarder(pid)
     family = [pid, *processes.ancestors(pid)] if pid else []
     with suppress(EngineError), docker.engine(docker.usual_engine(), docker.READ_TIMEOUT) as api:
-        for listed in docker.listed(api):
+        for listed in docker.list_containers(api):
             publishes = is_published and _publishes(listed, ips, port)
             may_listen = listed["HostConfig"].get("NetworkMode") == "host"
             attrs = docker.inspect(api, listed["Id"]) if publishes or may_listen else None

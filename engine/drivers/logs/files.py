@@ -28,7 +28,7 @@ class Claims:
 
     def holders(self, path: str) -> list[tuple[int, str]]:
         if time.monotonic() > self._expires:
-            self._holders, self._expires = outputs.of_services(), time.monotonic() + HOLDERS_MAX_AGE
+            self._holders, self._expires = outputs.map_open_files(), time.monotonic() + HOLDERS_MAX_AGE
         return self._holders.get(path, [])
 
 
@@ -57,10 +57,10 @@ class LogFiles:
     def add_output(self, path: str, link: str, family: Sequence[int]) -> None:
         if self._add(path, link, is_new=False):
             self._pids.update(family)
-            self._strangers[path] = outputs.strangers(self._claims.holders(path), family)
+            self._strangers[path] = outputs.find_unrelated_writers(self._claims.holders(path), family)
 
     def add_named(self, pattern: str) -> None:
-        paths = [path for path in outputs.named(pattern) if key_of(path)][:MAX_LOG_FILES]
+        paths = [path for path in outputs.expand_log_pattern(pattern) if key_of(path)][:MAX_LOG_FILES]
         if not paths:
             self.problem = f"{pattern} matches no regular file that chaosboard may read. Correct `logs`."
         for path in paths:
@@ -68,7 +68,7 @@ class LogFiles:
             self._add(path, path, is_new=True)
 
     def _add(self, path: str, link: str, *, is_new: bool) -> bool:
-        """`is_new`: whether a file that appears later counts as created then, if the file system can't tell."""
+        """Starts tailing a file, and returns whether it did. `is_new` stands in for an unknown creation time."""
         if (key := key_of(link)) is None or key in self._tails:
             return False
         if len(self._tails) >= MAX_LOG_FILES:
@@ -94,7 +94,7 @@ class LogFiles:
         self._claims.files.remove(self)
 
     def read(self) -> Iterator[Chunk]:
-        """The first call reads nothing, because other nodes have not claimed their files yet."""
+        """Yields the new text of the node's files. The first call yields none, so other nodes can claim theirs."""
         if not self._is_started:
             self._is_started = True
             return
@@ -140,7 +140,7 @@ class LogFiles:
         return [name for pid, name in strangers.items() if not any(pid in files._pids for files in sharing)]
 
     def _is_only_reader_in_language(self, tail: Tail, sharing: Sequence["LogFiles"]) -> bool:
-        """A writer of an unknown language may pass on the output of any program."""
+        """Returns whether no other writer of the file may use this service's language, and this is its first node."""
         if self._unknown_writers(tail, sharing) or not all(files.language for files in sharing):
             return False
         peers = [files for files in sharing if files.service == self.service]

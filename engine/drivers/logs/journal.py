@@ -11,8 +11,8 @@ from engine.errors import Refused
 TIMEOUT = 10.0  # seconds for journalctl to open the journal
 
 
-def follow(user: bool, unit: str, stream: LogStream) -> None:
-    """journalctl ends by itself when its reader dies."""
+def follow_journal(user: bool, unit: str, stream: LogStream) -> None:
+    """Copies the unit's journal into the stream. journalctl exits by itself when its reader dies."""
     command = ["journalctl", "--no-pager", "--all", f"--{'user-' * user}unit={unit}"]
     start = [f"--lines={stream.history}"] if stream.history else ["--no-tail", f"--since=@{time.time():.6f}"]
     _require_access(command, user)

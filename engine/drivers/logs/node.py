@@ -78,6 +78,7 @@ class NodeLogs:
         return "" if self.is_read else self._files.problem or of_stream or self._problem
 
     def read(self, *, is_last: bool = False) -> Iterator[Chunk]:
+        """Yields the new text of the node's stream and files. Searches for new files now and then."""
         if time.monotonic() >= self._search_at or (is_last and self._named):
             began = time.thread_time()
             self._search()
@@ -122,6 +123,7 @@ class NodeLogs:
             driver.follow_logs(self.node, stream)
 
     def _add_packages(self, pids: list[int]) -> None:
+        """Learns from the processes which packages and folders hold the application's own code."""
         if not self.sources:
             self.own = self.own.union(*map(distributions.own_packages, pids[:MAX_PROGRAMS]))
             self.command = next(filter(None, map(own_code.command_package, pids[:MAX_PROGRAMS])), "")
@@ -140,12 +142,13 @@ class NodeLogs:
             self._files.add_named(pattern)
 
     def _search_processes(self) -> None:
+        """Finds the node's processes, learns their environment, and tails the logs that they have open."""
         found = []
         if is_new := self._main is None or processes.status(self._main) == "gone":
-            pid = self._find()
-            found = outputs.of_pm2(pid, self.node.control_params.get("port"))
+            pid = self._find_readable_process()
+            found = outputs.find_pm2_logs(pid, self.node.control_params.get("port"))
             self._main = processes.identity(pid)
-            self._examine(pid)
+            self._inspect_stderr(pid)
         assert self._main
         family = [self._main["pid"], *processes.descendants(self._main["pid"])]
         for pid in set(family[:MAX_PROCESSES]) - set(self._pids):
@@ -156,17 +159,17 @@ class NodeLogs:
         if is_new:
             self._add_packages(family)
             self._files.runtimes = {pid: own_code.runtime(pid) for pid in family[:MAX_PROCESSES]}
-            found += [log for pid in family[:MAX_PROGRAMS] for log in slow_log.of_master(pid)]
+            found += [log for pid in family[:MAX_PROGRAMS] for log in slow_log.find_slow_logs(pid)]
         self._pids = family[:MAX_PROCESSES]
-        for path, link in (*found, *outputs.of_family(self._pids)):
+        for path, link in (*found, *outputs.find_open_logs(self._pids)):
             self._files.add_output(path, link, family)
             # Valkey opens its log anew for each line.
             if self.node.control == "lab" and path.endswith(".out"):
-                for beside in outputs.named(f"{path.removesuffix('.out')}.log"):
+                for beside in outputs.expand_log_pattern(f"{path.removesuffix('.out')}.log"):
                     self._files.add_output(beside, beside, family)
 
-    def _find(self) -> int:
-        """The main process. One that faults may not target, such as chaosboard's database, is not read either."""
+    def _find_readable_process(self) -> int:
+        """Returns the node's main pid. Raises for a protected process, such as chaosboard's database."""
         node, driver = self.node, control(self.node)
         if isinstance(driver, RemoteDriver):
             raise Refused(
@@ -186,7 +189,8 @@ class NodeLogs:
             raise Unreachable(f"The log of {node.name} is not read. {why}")
         return pid
 
-    def _examine(self, pid: int) -> None:
+    def _inspect_stderr(self, pid: int) -> None:
+        """Notes where the process writes its errors, and follows the journal if they go there."""
         self.root = processes.link(f"/proc/{pid}/cwd")
         output = processes.link(f"/proc/{pid}/fd/2")
         kinds = {"pipe:": "a pipe", "socket:": "a socket", "/dev/pts": "a terminal", "/dev/null": "/dev/null"}
@@ -199,10 +203,10 @@ class NodeLogs:
         if output.startswith("socket:") and not self._stream:
             user, unit = systemctl.unit_of(pid)
             if unit:
-                self._open(partial(journal.follow, user, unit))
+                self._open(partial(journal.follow_journal, user, unit))
 
 
 def main_pid(node: Node) -> int:
-    """Without the capture that `pids_of` makes of a plain process, which may ask its server. Raises EngineError."""
+    """Returns the node's main pid without a full capture, which may query the server. Raises EngineError."""
     driver = control(node)
     return driver.find(node) if isinstance(driver, FoundProcess) else pids_of(node)[0]

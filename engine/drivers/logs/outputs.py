@@ -30,7 +30,7 @@ _ROTATED = re.compile(r"\.(?:\d{1,3}|gz|bz2|xz|zst|zip)$|\.log-\d{8}$")
 
 
 def descriptors(pid: int) -> dict[str, str]:
-    """What the process has open, by the link in /proc."""
+    """Maps each /proc/PID/fd link of the process to the file that it has open."""
     try:
         with os.scandir(f"/proc/{pid}/fd") as entries:
             return {entry.path: processes.link(entry.path) for entry in islice(entries, MAX_DESCRIPTORS)}
@@ -44,8 +44,8 @@ def _has_flag(link: str, flags: int) -> bool:
     return False
 
 
-def of_family(pids: Sequence[int]) -> Iterator[tuple[str, str]]:
-    """Path and link of each log. The stdout of a child needs the name of a log, since it may be a dump."""
+def find_open_logs(pids: Sequence[int]) -> Iterator[tuple[str, str]]:
+    """Yields (path, /proc link) of each open log. A child's stdout needs a log's name, as it may be a dump."""
     for pid in pids:
         for link, path in descriptors(pid).items():
             number = int(os.path.basename(link))
@@ -56,7 +56,7 @@ def of_family(pids: Sequence[int]) -> Iterator[tuple[str, str]]:
                 yield path, link
 
 
-def of_pm2(pid: int, port: int | None) -> list[tuple[str, str]]:
+def find_pm2_logs(pid: int, port: int | None) -> list[tuple[str, str]]:
     """The files to which pm2 writes the output of an app. Raises EngineError."""
     if (manager := pm2.find(pid, port)) is None:
         return []
@@ -66,7 +66,7 @@ def of_pm2(pid: int, port: int | None) -> list[tuple[str, str]]:
     return [(path, link) for one in writers for link, path in descriptors(one).items() if path in paths]
 
 
-def named(pattern: str) -> list[str]:
+def expand_log_pattern(pattern: str) -> list[str]:
     """The files that an entry of `logs` names, the latest first. Never one with chaosboard's own secrets."""
     pattern, found = os.path.expanduser(pattern), {}
     for path in [pattern] if os.path.exists(pattern) else islice(glob.iglob(pattern), MAX_MATCHES):
@@ -82,7 +82,7 @@ def named(pattern: str) -> list[str]:
     return sorted(found, key=found.__getitem__, reverse=True)
 
 
-def of_services() -> dict[str, list[tuple[int, str]]]:
+def map_open_files() -> dict[str, list[tuple[int, str]]]:
     """By path, the pid and link of each process that has the file open and also has a socket, as services do."""
     holders: dict[str, list[tuple[int, str]]] = {}
     for pid in psutil.pids():
@@ -94,22 +94,22 @@ def of_services() -> dict[str, list[tuple[int, str]]]:
     return holders
 
 
-def strangers(holders: Sequence[tuple[int, str]], family: Sequence[int]) -> dict[int, str]:
+def find_unrelated_writers(holders: Sequence[tuple[int, str]], family: Sequence[int]) -> dict[int, str]:
     """The holders that write to the file and are no member, supervisor or copy of the family, with their names."""
     related = {*family, *processes.ancestors(family[0])} - {os.getpid()}
     writers = {
         pid for pid, link in holders if pid not in related and _has_flag(link, os.O_WRONLY | os.O_RDWR)
     }
     # A server may have started a child since `family` was listed, as PostgreSQL does for each connection.
-    others = {pid: _program(pid) for pid in writers if family[0] not in processes.ancestors(pid)}
-    programs = {_program(pid) for pid in family} if others else set()
+    others = {pid: _program_signature(pid) for pid in writers if family[0] not in processes.ancestors(pid)}
+    programs = {_program_signature(pid) for pid in family} if others else set()
     return {
         pid: processes.short(pid) for pid, program in others.items() if program and program not in programs
     }
 
 
-def _program(pid: int) -> tuple[str, ...]:
-    """Is empty if the process has ended.
+def _program_signature(pid: int) -> tuple[str, ...]:
+    """Returns the process's working directory and command line, or () if it has ended.
 
     A child of a native server shows its current work in its title, as in `postgres: anna shop idle`. That part does
     not count, so that a restarted server recognizes the children that its predecessor left behind.

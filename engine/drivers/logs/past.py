@@ -19,13 +19,14 @@ class PastLogs(NodeLogs):
 
     @property
     def pid(self) -> int:
-        """Of the main process that was found last, or 0."""
+        """The pid of the main process that was found last, or 0."""
         return self._main["pid"] if self._main else 0
 
     def locate(self) -> None:
         self._search()
 
     def read_end(self) -> Iterator[Chunk]:
+        """Yields the last lines of the node's stream and of its log files."""
         self._files.rewind(LAST_BYTES)
         if self._source:
             self._stream = LogStream(self._source, history=LAST_LINES)

@@ -20,14 +20,14 @@ _SETTING = re.compile(
 )
 
 
-def of_master(pid: int) -> list[tuple[str, str]]:
-    """Path and link of each. The configuration must not lead chaosboard to a file of another user."""
+def find_slow_logs(pid: int) -> list[tuple[str, str]]:
+    """Returns (path, link) of each slow log of a PHP-FPM master, but never another user's file."""
     found, root = [], f"/proc/{pid}/root"
     with suppress(psutil.Error, OSError, ValueError):
         process = psutil.Process(pid)
         title = _TITLE.match(" ".join(process.cmdline()))
-        for name in _named(root, os.path.join(process.cwd(), title[1])) if title else ():
-            path = mounts.within(root, name)
+        for name in _configured_paths(root, os.path.join(process.cwd(), title[1])) if title else ():
+            path = mounts.resolve_in_root(root, name)
             with suppress(OSError):
                 if os.lstat(
                     root + path
@@ -36,13 +36,13 @@ def of_master(pid: int) -> list[tuple[str, str]]:
     return found
 
 
-def _named(root: str, main: str) -> Iterator[str]:
-    """A relative path counts from the prefix, which is usually the folder above that of the configuration."""
+def _configured_paths(root: str, main: str) -> Iterator[str]:
+    """Yields the `slowlog` paths in PHP-FPM's configuration. Relative ones start at the pool's prefix."""
     usual = prefix = os.path.dirname(os.path.dirname(main))
     pool, settings = "", _settings(root, main)
     for pattern in [value for _, key, value in settings if key == "include"]:
         folder, name = os.path.split(os.path.join(usual, pattern))
-        for file in islice(Path(root + mounts.within(root, folder)).glob(name), MAX_FILES):
+        for file in islice(Path(root + mounts.resolve_in_root(root, folder)).glob(name), MAX_FILES):
             settings += _settings(root, f"{folder}/{file.name}")
     for section, key, value in settings:
         if section:
@@ -54,7 +54,7 @@ def _named(root: str, main: str) -> Iterator[str]:
 
 
 def _settings(root: str, name: str) -> list[tuple[str, str, str]]:
-    if not (path := Path(root + mounts.within(root, name))).is_file():
+    if not (path := Path(root + mounts.resolve_in_root(root, name))).is_file():
         return []
     with path.open(encoding="utf-8-sig", errors="replace") as file:
         return _SETTING.findall(file.read(MAX_READ))

@@ -74,7 +74,7 @@ class LogStream:
 
     @contextmanager
     def connected(self, interrupt: Callable[[], None]) -> Iterator[None]:
-        """Surrounds the reads of a driver. `interrupt` ends a blocked read from another thread."""
+        """Marks the stream as connected for a block, in which `interrupt` can end a blocked read."""
         self._interrupt, self.has_connected = interrupt, True
         if self._closed.is_set():
             self.close()

@@ -21,7 +21,7 @@ _AT_FDCWD, _STATX_BTIME = -100, 0x800
 
 
 def key_of(path: str) -> Key | None:
-    """None unless it is a regular file. Reading a pipe or a terminal would take lines from its real reader."""
+    """Returns a regular file's device and inode, or None. Reading a pipe or terminal would steal lines."""
     with suppress(OSError):
         if stat.S_ISREG((status := os.stat(path)).st_mode):
             return status.st_dev, status.st_ino
@@ -29,7 +29,7 @@ def key_of(path: str) -> Key | None:
 
 
 def created_at(path: str) -> int | None:
-    """In epoch ns, if the file system knows it. Python has no call for statx(2)."""
+    """Returns the file's creation time in epoch ns, or None. It calls statx(2), which Python lacks."""
     statx, answer = getattr(ctypes.CDLL(None), "statx", None), ctypes.create_string_buffer(256)
     if statx is None or statx(_AT_FDCWD, os.fsencode(path), 0, _STATX_BTIME, answer):
         return None
@@ -38,7 +38,7 @@ def created_at(path: str) -> int | None:
 
 
 class Tail:
-    """`link` leads to the file as well, as /proc/PID/fd/1 does. Raises OSError.
+    """Reads what is appended to a file. `link` also leads to it, as /proc/PID/fd/1 does. Raises OSError.
 
     The file is open only during a read: an open file would keep a rollback from unmounting its file system.
     """
@@ -66,7 +66,7 @@ class Tail:
 
     def read(self) -> Iterator[Chunk]:
         try:
-            data, at, skipped = self._appended()
+            data, at, skipped = self._read_appended()
         except OSError as error:
             self.is_gone = isinstance(error, FileNotFoundError)
             return
@@ -79,20 +79,21 @@ class Tail:
 
     def read_end(self, size: int) -> Iterator[Chunk]:
         """The whole lines within the last `size` bytes."""
-        with suppress(OSError), open(self._find(), "rb") as file:
+        with suppress(OSError), open(self._reopen(), "rb") as file:
             self._offset = max(0, file.seek(0, os.SEEK_END) - size)
             self._last, self._is_within_line = b"", self._offset > 0
             self._decoder.reset()
         return self.read()
 
     def _open(self, path: str) -> int:
+        """Opens the path. Raises FileNotFoundError if it now leads to another file."""
         file = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY)
         if ((status := os.fstat(file)).st_dev, status.st_ino) != self.key:
             os.close(file)
             raise FileNotFoundError(path)
         return file
 
-    def _find(self) -> int:
+    def _reopen(self) -> int:
         if self._kept is not None:
             return os.dup(self._kept)
         for path in (self.link, self.path):
@@ -102,9 +103,9 @@ class Tail:
             self.link = next((e.path for e in entries if key_of(e.path) == self.key), "")
         return self._open(self.link)
 
-    def _appended(self) -> tuple[bytes, int, int]:
+    def _read_appended(self) -> tuple[bytes, int, int]:
         """The new bytes, when the last was written, and about how many lines before them were skipped."""
-        file, before = self._find(), self._read_at
+        file, before = self._reopen(), self._read_at
         try:
             self._read_at, status = now_ns(), os.fstat(file)
             if self._last and os.pread(file, len(self._last), self._offset - len(self._last)) != self._last:

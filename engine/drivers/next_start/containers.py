@@ -21,14 +21,14 @@ MAX_FILE = 2**20  # bytes
 
 
 def why_empty(driver: Docker, node: Node) -> str:
-    """Raises EngineError where there is no evidence."""
+    """Returns why the container may restart without its data, or "". Raises EngineError if unknown."""
     captured = driver.capture(node)
     with engine.engine(captured["engine"], engine.READ_TIMEOUT) as api:
         if (attrs := engine.inspect(api, captured["id"])) is None:
             raise Unreachable(f"Container {captured['name']} has just been removed.")
         config = attrs["Config"]
         cwd = config.get("WorkingDir") or evidence.ROOT
-        read = cache(partial(_read, api, attrs["Id"], cwd))
+        read = cache(partial(_read_container_file, api, attrs["Id"], cwd))
         words = start_settings.words_of_container(config)
         if why := evidence.why_not_persistent(node, words, read):
             return why
@@ -47,6 +47,7 @@ def _is_scratch(point: str) -> bool:
 
 
 def _mounts(api: Any, attrs: engine.Attrs, *, is_replaced: bool) -> dict[str, str]:
+    """Maps each mount point to why its data is lost at a restart, or to "" if it lasts."""
     mounts = {evidence.ROOT: "the files of its container, which Swarm replaces" if is_replaced else ""}
     mounts |= {
         mount["Destination"]: _why_lost(api, attrs, mount, is_replaced) for mount in attrs.get("Mounts") or ()
@@ -58,6 +59,7 @@ def _mounts(api: Any, attrs: engine.Attrs, *, is_replaced: bool) -> dict[str, st
 
 
 def _why_lost(api: Any, attrs: engine.Attrs, mount: Json, is_replaced: bool) -> str:
+    """Describes a mount whose data a restart loses, or returns "" if the data lasts."""
     volume: Json = api.inspect_volume(mount["Name"]) if mount["Type"] == "volume" else {}
     options = volume.get("Options") or {}
     if "tmpfs" in (mount["Type"], options.get("type")):
@@ -74,7 +76,7 @@ def _why_lost(api: Any, attrs: engine.Attrs, mount: Json, is_replaced: bool) -> 
     return "storage of one host, and Swarm can start the next task on another one"
 
 
-def _read(api: Any, container: str, cwd: str, file: str) -> str | None:
+def _read_container_file(api: Any, container: str, cwd: str, file: str) -> str | None:
     import docker
 
     with suppress(docker.errors.APIError, tarfile.TarError):

@@ -17,12 +17,12 @@ VARIABLE = re.compile(r"\$[({]?(\w+)[)}]?")
 
 def why_not_persistent(node: Node, words: Sequence[str], read: parser.Reader) -> str:
     """Returns a sentence unless the command with these words turns on the setting with which the server keeps its data."""
-    facts = kinds.of(node.kind)
+    facts = kinds.facts_of(node.kind)
     if not facts._persistence:
         return ""
     name, wanted = facts._persistence
-    files = parser.files_of(words, facts.programs)
-    settings = parser.of_command(words, files, read)
+    files = parser.config_files_of(words, facts.programs)
+    settings = parser.parse_command(words, files, read)
     value = parser.last_value(name, settings)
     if value.lower() == wanted:
         return ""
@@ -36,9 +36,9 @@ def named_directories(node: Node, words: Sequence[str], read: parser.Reader, cwd
 
     Without a `cwd`, a relative path names none.
     """
-    facts = kinds.of(node.kind)
-    files = parser.files_of(words, facts.programs)
-    settings = parser.of_command(words, files, lambda file: read(file) or "")
+    facts = kinds.facts_of(node.kind)
+    files = parser.config_files_of(words, facts.programs)
+    settings = parser.parse_command(words, files, lambda file: read(file) or "")
     variables = dict(word.split("=", 1) for word in words if "=" in word)
     found = []
     for name in facts._image_settings or facts.data_settings:
@@ -55,7 +55,7 @@ def why_not_stored(node: Node, named: Sequence[str], mounts: Mapping[str, str]) 
     `mounts` has each mount point, with ROOT. Its value is "" if the mount lasts, and else says what the mount is.
     Without `named` directories, those that the images of its kind use count.
     """
-    usual = kinds.of(node.kind)._image_directories
+    usual = kinds.facts_of(node.kind)._image_directories
     directories = named or [path for path in usual if _mount_of(path, mounts) != ROOT]
     for directory in directories:
         inner = (point for point in mounts if PurePosixPath(point).is_relative_to(directory))

@@ -18,7 +18,7 @@ CONFIGURATION = {"configMap", "secret", "projected", "downwardAPI"}  # volumes t
 
 
 def why_empty(driver: Kubernetes, node: Node) -> str:
-    """Raises EngineError where there is no evidence."""
+    """Returns why the pod may restart without its data, or "". Raises EngineError if unknown."""
     captured = driver.capture(node)
     api, namespace = Api(**captured["cluster"], quick=True), captured["namespace"]
     if (pod := api.get(Place("pods", namespace, captured["pod"]))) is None:
@@ -31,8 +31,8 @@ def why_empty(driver: Kubernetes, node: Node) -> str:
         container = _container(spec, captured["container"])
         volumes = {volume["name"]: volume for volume in spec.get("volumes") or ()} | _claims(workload)
         mounted = [(mount, volumes.get(mount["name"], {})) for mount in container.get("volumeMounts") or ()]
-        words, cwd = _words(container), container.get("workingDir", "")
-        read = cache(partial(_read, api, namespace, mounted, cwd))
+        words, cwd = _command_words(container), container.get("workingDir", "")
+        read = cache(partial(_read_config_map_file, api, namespace, mounted, cwd))
         mounts = {evidence.ROOT: "the files of its container, which end with the pod"} | {
             posixpath.normpath(mount["mountPath"]): _why_lost(volume, pod, workload)
             for mount, volume in mounted
@@ -54,14 +54,15 @@ def _container(spec: Object, name: str) -> Object:
     return next((container for container in containers if container["name"] == name), {})
 
 
-def _words(container: Object) -> list[str]:
-    """A value from a Secret or a ConfigMap stands as a reference, which is no known path."""
+def _command_words(container: Object) -> list[str]:
+    """Returns the container's variables and command as words. A referenced value becomes a placeholder."""
     variables = [f"{each['name']}={each.get('value', '$(reference)')}" for each in container.get("env") or ()]
     config = {"Env": variables, "Entrypoint": container.get("command"), "Cmd": container.get("args")}
     return start_settings.words_of_container(config)
 
 
 def _why_lost(volume: Object, pod: Object, workload: Object) -> str:
+    """Describes a volume whose data may be lost with the pod, or returns "" if the data lasts."""
     if "persistentVolumeClaim" in volume:
         policy = workload["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
         is_deleted = policy.get("whenScaled") == "Delete"
@@ -76,7 +77,9 @@ def _why_lost(volume: Object, pod: Object, workload: Object) -> str:
     return "a volume that is not known to outlast the pod"
 
 
-def _read(api: Api, namespace: str, mounted: list[tuple[Object, Object]], cwd: str, file: str) -> str | None:
+def _read_config_map_file(
+    api: Api, namespace: str, mounted: list[tuple[Object, Object]], cwd: str, file: str
+) -> str | None:
     """Reads a file of a ConfigMap. The files of the image, of Secrets and of init containers stay unread."""
     path = PurePosixPath(cwd, file)
     around = [(mount, volume) for mount, volume in mounted if path.is_relative_to(mount["mountPath"])]

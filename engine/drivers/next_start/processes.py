@@ -22,7 +22,7 @@ CONTAINER_CLIENTS = ("docker", "docker-compose", "podman", "nerdctl", "conmon")
 
 
 def why_empty(driver: Process | Systemd, node: Node) -> str:
-    """Raises EngineError, OSError or psutil.Error where there is no evidence."""
+    """Returns why the node may restart without its data, or "". Raises EngineError, OSError or psutil.Error."""
     captured = driver.capture(node)
     pids = [process["pid"] for process in captured["family"]]
     if not pids or any(_name(pid) in CONTAINER_CLIENTS for pid in pids):
@@ -59,7 +59,7 @@ def _commands(captured: Captured) -> list[list[str]]:
 
 
 def _is_title(words: Sequence[str]) -> bool:
-    """psutil splits a title at its spaces, which gives no option and no file."""
+    """Returns whether the words look like a process title: they have no option and no .conf file."""
     return not any(word.startswith("-") or word.endswith(".conf") for word in words)
 
 
@@ -74,7 +74,7 @@ def _removed_by(user: bool, unit: str) -> list[str]:
 
 
 def _why_not_stored(driver: Process | Systemd, node: Node, pid: int, removed: Sequence[str]) -> str:
-    """The mounts of this host outlast a process, also a tmpfs. Those of its own namespace end with it."""
+    """Returns why the data may vanish with the process, as in a RuntimeDirectory or private mount, or ""."""
     if not removed and _sees_our_mounts(pid):
         return ""
     for directory in data_directories.find(driver, node):

@@ -41,14 +41,14 @@ class Meter:
         return self._source.pause if self._source else 0.0
 
     def sample(self, node: Node) -> Sample | None:
-        """None if the node does not run, or if its driver can't tell. It may wait for an answer, and raise EngineError."""
-        return self._sample(self.counters(node))
+        """Returns the node's resource use, or None if it is down or unknown. May block, and raise EngineError."""
+        return self._sample_from_counters(self.counters(node))
 
     def sample_at_once(self) -> Sample | None:
-        """Never waits. Returns None if that takes `sample`, as after a restart or for a node on another host."""
+        """Returns a sample without waiting, or None if it would have to, as for a restarted or remote node."""
         with suppress(EngineError):
             if self._source and not self._source.pause:
-                return self._sample(self._source.read())
+                return self._sample_from_counters(self._source.read())
         return None
 
     def forget_source(self) -> None:
@@ -65,34 +65,34 @@ class Meter:
         self._source = source if counters else None
         return counters
 
-    def _sample(self, now: Counters | None) -> Sample | None:
+    def _sample_from_counters(self, now: Counters | None) -> Sample | None:
         if now is None:
             return None
         before, self._latest = self._latest or now, now
-        cpu = now.cpu if now.cpu_time is None else _cores(before, now)
-        return Sample(cpu, now.memory, now.cpu_limit, now.memory_limit, _restarts(before, now))
+        cpu = now.cpu if now.cpu_time is None else _average_cores(before, now)
+        return Sample(cpu, now.memory, now.cpu_limit, now.memory_limit, _count_restarts(before, now))
 
 
-def _cores(before: Counters, now: Counters) -> float | None:
-    """The time can fall: a child that leaves the family takes its own with it."""
+def _average_cores(before: Counters, now: Counters) -> float | None:
+    """Returns the cores used between two readings, or None. CPU time falls if a child process leaves."""
     if before.life != now.life or before.cpu_time is None or now.cpu_time is None:
         return None
     used, span = now.cpu_time - before.cpu_time, now.at - before.at
     return round(used / span, 3) if span >= MIN_SPAN and used >= 0 else None
 
 
-def _restarts(before: Counters, now: Counters) -> int:
+def _count_restarts(before: Counters, now: Counters) -> int:
     if before.life == now.life:
         return 0
     return 1 if before.restarts is None or now.restarts is None else max(now.restarts - before.restarts, 1)
 
 
 @lru_cache(maxsize=MAX_SERVED)
-def _served(key: str) -> Meter:
+def _meter_for_remote_run(key: str) -> Meter:
     return Meter()
 
 
 def serve(node: Node) -> Json | None:
     """Reads the counters for another host."""
-    counters = _served(key_of(node)).counters(node)
+    counters = _meter_for_remote_run(key_of(node)).counters(node)
     return asdict(counters) if counters else None

@@ -25,7 +25,7 @@ _TO_COMMENT = r"[^\s#].*?(?=\s+#|\s*$)"  # YAML and INI
 _UNQUOTED = {".conf": _TO_SEPARATOR, ".cfg": _TO_END, ".properties": _TO_END}
 
 
-def files_of(words: Sequence[str], programs: Sequence[str] = ()) -> list[str]:
+def config_files_of(words: Sequence[str], programs: Sequence[str] = ()) -> list[str]:
     """Returns the configuration files of a command: the first argument of its server, and those with a usual suffix."""
     files = []
     for before, word in pairwise(["", *words]):
@@ -36,30 +36,30 @@ def files_of(words: Sequence[str], programs: Sequence[str] = ()) -> list[str]:
     return files
 
 
-def of_command(
+def parse_command(
     words: Sequence[str], files: Iterable[str], read: Reader, variables: Mapping[str, str] | None = None
 ) -> list[str]:
     """Returns the settings of the files, then the variables, then the options. Included files stand in their place."""
     variables = variables or {}
 
-    def with_includes(settings: Iterable[str], depth: int) -> Iterator[str]:
+    def expand_includes(settings: Iterable[str], depth: int) -> Iterator[str]:
         for setting in settings:
             name, _, file = setting.partition("=")
             if name.lower() != "include":
                 yield setting
             elif depth and (text := read(file)) is not None:
-                yield from with_includes(of_file(file, text, variables), depth - 1)
+                yield from expand_includes(parse_file(file, text, variables), depth - 1)
             else:
                 yield UNREAD
 
     return [
-        *with_includes((f"include={file}" for file in files), MAX_INCLUDES),
+        *expand_includes((f"include={file}" for file in files), MAX_INCLUDES),
         *(f"{name}={value}" for name, value in variables.items()),
-        *with_includes(_of_options(words), MAX_INCLUDES),
+        *expand_includes(_parse_options(words), MAX_INCLUDES),
     ]
 
 
-def of_file(file: str, text: str, variables: Mapping[str, str] | None = None) -> Iterator[str]:
+def parse_file(file: str, text: str, variables: Mapping[str, str] | None = None) -> Iterator[str]:
     """Yields the settings in the text of a file. An earlier setting or a variable replaces `$NAME`, as in NATS."""
     known = dict(variables or {})
     by_suffix = _UNQUOTED.get(os.path.splitext(file)[1].lower(), _TO_COMMENT)
@@ -87,7 +87,7 @@ def last_value(name: str, settings: Sequence[str]) -> str:
     return ""
 
 
-def _of_options(words: Sequence[str]) -> Iterator[str]:
+def _parse_options(words: Sequence[str]) -> Iterator[str]:
     """Yields each option with its value, also from a variable such as `ARGS=--option`, and each `name=value`."""
     for word, following in pairwise([*words, ""]):
         if option := re.fullmatch(rf"(?s)(?:{_NAME}=)?-+(\w[\w.-]*)(?:=(.*))?", word):

@@ -23,57 +23,59 @@ MAX_FILE = 2**20  # bytes; a larger file is not read
 _QUOTES = re.compile("[\"']")
 
 
-def matching(pattern: str, settings: Iterable[str]) -> list[str]:
-    """Also finds an option that is the value of a variable, as in `EXTRA_ARGS=--option`."""
+def find_matches(pattern: str, settings: Iterable[str]) -> list[str]:
+    """Returns the settings that match, including an option inside a variable, as in `ARGS=--option`."""
     candidates = (text for setting in settings for text in (setting, setting.partition("=")[2]))
     return [text for text in candidates if re.fullmatch(pattern, text)]
 
 
-def without(pattern: str, launch: Launch) -> Launch:
+def remove_matches(pattern: str, launch: Launch) -> Launch:
     argv = [word for word in launch["argv"] if not re.fullmatch(pattern, word)]
     environ = {
         name: value
         for name, value in launch["environ"].items()
-        if not matching(pattern, _words([f"{name}={value}"]))
+        if not find_matches(pattern, _split_words([f"{name}={value}"]))
     }
     return {**launch, "argv": argv, "environ": environ}
 
 
-def of_launch(launch: Launch) -> list[str]:
+def launch_settings(launch: Launch) -> list[str]:
     variables = [f"{name}={value}" for name, value in launch["environ"].items()]
-    return _with_files(_words([*variables, *launch["argv"]]), launch.get("started_in") or launch["cwd"])
+    return _prepend_file_settings(
+        _split_words([*variables, *launch["argv"]]), launch.get("started_in") or launch["cwd"]
+    )
 
 
 def of_unit(user: bool, name: str) -> list[str]:
-    """Not the command line of its process: `galera_new_cluster` passes its option to a single start."""
+    """Returns the settings of the unit's next start. Its process may differ, as after `galera_new_cluster`."""
     properties = "--property=ExecStart,Environment,EnvironmentFiles"
-    lines = systemctl.order(user, "show-environment").splitlines()
-    for line in systemctl.order(user, "show", properties, "--", name).splitlines():
+    lines = systemctl.run_systemctl(user, "show-environment").splitlines()
+    for line in systemctl.run_systemctl(user, "show", properties, "--", name).splitlines():
         key, _, value = line.partition("=")
-        lines += _script(value.partition(" (")[0]) if key == "EnvironmentFiles" else [value]
-    return _with_files(_words(lines), "/")
+        lines += _read_environment_file(value.partition(" (")[0]) if key == "EnvironmentFiles" else [value]
+    return _prepend_file_settings(_split_words(lines), "/")
 
 
-def of_container(config: Json) -> list[str]:
-    """Leaves out a script with conditions, which may pass an option only to the first start."""
+def container_settings(config: Json) -> list[str]:
+    """Returns the container's start settings, without conditional scripts, which may apply only once."""
     texts = [text for key in ("Env", "Entrypoint", "Cmd") for text in config.get(key) or ()]
-    return _words(text for text in texts if not re.search(r"\b(if|case)\s|\|\|", text))
+    return _split_words(text for text in texts if not re.search(r"\b(if|case)\s|\|\|", text))
 
 
 def words_of_container(config: Json) -> list[str]:
-    """Unlike `of_container`, it includes every script."""
-    return _words(text for key in ("Env", "Entrypoint", "Cmd") for text in config.get(key) or ())
+    """Returns all words of the container's variables, entrypoint and command."""
+    return _split_words(text for key in ("Env", "Entrypoint", "Cmd") for text in config.get(key) or ())
 
 
-def of_process(pid: int, root: str, cwd: str) -> list[str]:
+def process_settings(pid: int, root: str, cwd: str) -> list[str]:
     """Returns the settings of a running server, from its exact arguments. `root` and `cwd` are those of the process."""
 
     def read(file: str) -> str:
-        return read_file("", root + mounts.within(root, str(Path(cwd, file)))) or ""
+        return read_file("", root + mounts.resolve_in_root(root, str(Path(cwd, file)))) or ""
 
     process = psutil.Process(pid)
     words = process.cmdline()
-    return parser.of_command(words, parser.files_of(words), read, process.environ())
+    return parser.parse_command(words, parser.config_files_of(words), read, process.environ())
 
 
 def read_file(folder: str, file: str) -> str | None:
@@ -86,7 +88,7 @@ def read_file(folder: str, file: str) -> str | None:
     return None
 
 
-def number(node: Node, name: str, default: int | None = None) -> int | None:
+def read_number(node: Node, name: str, default: int | None = None) -> int | None:
     """The setting whose name has this pattern, if the node was started with it on this host.
 
     Returns `default` only if the server itself was seen, with all of its configuration files.
@@ -97,8 +99,8 @@ def number(node: Node, name: str, default: int | None = None) -> int | None:
     return int(found) if found else default
 
 
-def switch(node: Node, name: str, default: bool | None) -> bool | None:
-    """As `number`, for a setting that is on or off. An option without a value turns it on."""
+def read_switch(node: Node, name: str, default: bool | None) -> bool | None:
+    """Returns an on/off start setting, `default` if it is surely unset, or None if that is unknown."""
     found = _last_match(node, rf"(?<!\S)(?:-+|\w+_)?{name}(?:=\S+)?(?!\S)")
     if found is None:
         return None
@@ -106,8 +108,8 @@ def switch(node: Node, name: str, default: bool | None) -> bool | None:
 
 
 def _last_match(node: Node, pattern: str) -> str | None:
-    """Returns "" if the server surely has no such setting, and None if that is unknown."""
-    facts, is_unset = kinds.of(node.kind), False
+    """Returns the last match in the server's settings, "" if it surely has none, or None if unknown."""
+    facts, is_unset = kinds.facts_of(node.kind), False
     with suppress(EngineError, psutil.Error):
         for process in map(psutil.Process, pids_of(node)):
             launch: Launch = {"argv": process.cmdline(), "environ": process.environ(), "cwd": process.cwd()}
@@ -120,31 +122,31 @@ def _last_match(node: Node, pattern: str) -> str | None:
 
 def _server_words(pid: int, launch: Launch, only_file: str) -> tuple[str, bool]:
     """Returns the settings that count for a process, and whether they are surely all."""
-    words = " ".join(of_launch(launch))
+    words = " ".join(launch_settings(launch))
     if not only_file:
         return words, not CONFIG_FILE.search(words)
     if not (files := re.findall(rf"(?<!\S)(?:{only_file})[= ](\S+)", words)):
         return words, True
     text = read_file("", f"/proc/{pid}/root{Path(launch['cwd'], files[-1])}")
-    return " ".join(parser.of_file(files[-1], text or "")), text is not None
+    return " ".join(parser.parse_file(files[-1], text or "")), text is not None
 
 
-def _words(texts: Iterable[str]) -> list[str]:
-    """Splits scripts, in which a semicolon also ends a word."""
+def _split_words(texts: Iterable[str]) -> list[str]:
+    """Splits texts into words at spaces and semicolons, and drops quotes."""
     return _QUOTES.sub("", " ".join(texts)).replace(";", " ").split()
 
 
-def _with_files(words: Sequence[str], folder: str) -> list[str]:
-    """The lines of the files come first, since options override them."""
+def _prepend_file_settings(words: Sequence[str], folder: str) -> list[str]:
+    """Puts the settings of the named configuration files before the options, which override them."""
     files = CONFIG_FILE.findall(" ".join(words)) + [word for word in words[-1:] if word.endswith(".cfg")]
     return [*(line for file in files for line in _settings_in(Path(folder, file))), *words]
 
 
-def _script(file: str) -> list[str]:
+def _read_environment_file(file: str) -> list[str]:
     """Returns the lines of an environment file without comments. A value with options may go on for several lines."""
     lines = (read_file("", file) or "").splitlines()
     return [re.sub(r"\s*=\s*", "=", line.partition("#")[0], count=1) for line in lines]
 
 
 def _settings_in(file: Path) -> list[str]:
-    return list(parser.of_file(file.name, read_file("", str(file)) or ""))
+    return list(parser.parse_file(file.name, read_file("", str(file)) or ""))

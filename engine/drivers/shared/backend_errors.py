@@ -9,13 +9,13 @@ from engine.runtime import in_run
 from engine.state import PART
 
 
-def at(url: str) -> str:
+def at_url(url: str) -> str:
     """Returns ` at URL` for a sentence, or "" where a run may record it."""
     return "" if _is_recorded() else f" at {url}"
 
 
-def quoted(text: object, url: str) -> str:
-    """The error of a library, which may name the host."""
+def redact_host(text: object, url: str) -> str:
+    """Returns a library's error text, with the URL's host removed if a run may record it."""
     with suppress(ValueError):
         if _is_recorded() and (host := urlsplit(url).hostname):
             return re.sub(re.escape(host), "…", str(text), flags=re.IGNORECASE)

@@ -19,12 +19,12 @@ from engine.target import Node, Target
 __all__ = [
     "Status",
     "by_address",
-    "inheriting",
-    "lines",
+    "describe_backends",
+    "inherit_backend",
     "node_key",
     "pin",
-    "pinned",
-    "repinned",
+    "pin_service",
+    "repin_service",
     "statuses",
     "why_changed",
     "without_outdated_addresses",
@@ -54,31 +54,32 @@ class Status(NamedTuple):
 
 
 def pin(driver: str, params: Json) -> Json:
-    """Adds the backend that the parameters mean now. If there is none, they stay, and the driver reports why."""
+    """Adds the current engine's or cluster's address to a driver's parameters, unless it can't be found."""
     if not (backend := _backend(driver, params)).address:
         with suppress(EngineError):
-            return params | _pins(vars(backend.resolved()))
+            return params | _pins(vars(backend.resolve_context()))
     return params
 
 
-def pinned(service: Target) -> Target:
-    return _changed(service, pin)
+def pin_service(service: Target) -> Target:
+    """Returns the service with the address of its Docker engine or cluster stored in its drivers."""
+    return _map_backend_settings(service, pin)
 
 
-def repinned(service: Target) -> Target:
+def repin_service(service: Target) -> Target:
     """Follows a context that points elsewhere now, and replaces a missing one with the current context."""
 
-    def release(driver: str, params: Json) -> Json:
+    def drop_stale_pins(driver: str, params: Json) -> Json:
         bare = _without(params, _PINS)
         choices = (params, bare | _pins({"context": params.get("context")}))
         return next((one for one in choices if not _status(driver, _backend(driver, one)).problem), bare)
 
-    return pinned(_changed(service, release))
+    return pin_service(_map_backend_settings(service, drop_stale_pins))
 
 
 def without_outdated_addresses(service: Target, earlier: Target) -> Target:
     """Drops the address that `earlier` has stored wherever a person has entered another context beside it."""
-    known = [_backend(driver, params) for driver, params in _places(earlier)]
+    known = [_backend(driver, params) for driver, params in _backend_settings(earlier)]
 
     def drop(driver: str, params: Json) -> Json:
         own = _backend(driver, params)
@@ -87,16 +88,16 @@ def without_outdated_addresses(service: Target, earlier: Target) -> Target:
             return _without(params, _PINS) | {"context": own.context}
         return params
 
-    return _changed(service, drop)
+    return _map_backend_settings(service, drop)
 
 
-def inheriting(service: Target, earlier: Target) -> Target:
+def inherit_backend(service: Target, earlier: Target) -> Target:
     """Gives the backend of `earlier` to the nodes or the selector of `service` that name no other."""
 
     def inherit(driver: str, params: Json) -> Json:
         own = _backend(driver, params)
         same_first = sorted(
-            _places(earlier), key=lambda one: _without(one[1], _PINS) != _without(params, _PINS)
+            _backend_settings(earlier), key=lambda one: _without(one[1], _PINS) != _without(params, _PINS)
         )
         for name, known in () if own.address else same_first:
             is_alike = name == driver and known.get("kubeconfig") == params.get("kubeconfig")
@@ -104,23 +105,25 @@ def inheriting(service: Target, earlier: Target) -> Target:
                 return params | _pins(known)
         return params
 
-    return _changed(service, inherit)
+    return _map_backend_settings(service, inherit)
 
 
 def by_address(service: Target) -> Target:
-    """For comparing services: names each backend by its address alone."""
-    return _changed(
+    """Returns the service with each backend named by its address alone, so that services compare equal."""
+    return _map_backend_settings(
         service, lambda driver, params: _without(pin(driver, params), ("context", "ca_fingerprint"))
     )
 
 
 def node_key(node: Node) -> str:
-    """As `Node.key`, but the same for a pinned node and for one whose current context leads to that backend."""
+    """Returns a key for the node that is the same whether or not it is pinned to its backend."""
     return node.address or by_address(Target("", (node,))).nodes[0].key
 
 
 def statuses(service: Target) -> list[Status]:
-    backends = dict.fromkeys((driver, _backend(driver, params)) for driver, params in _places(service))
+    backends = dict.fromkeys(
+        (driver, _backend(driver, params)) for driver, params in _backend_settings(service)
+    )
     return [_status(driver, backend) for driver, backend in backends]
 
 
@@ -132,8 +135,8 @@ def why_changed(service: Target) -> str:
     )
 
 
-def lines(services: Iterable[Target]) -> list[str]:
-    """For a plan: `Docker engine of web and db: tcp://dev:2376 (context dev)`."""
+def describe_backends(services: Iterable[Target]) -> list[str]:
+    """Returns a line for each backend, such as `Docker engine of web: tcp://dev:2376 (context dev)`."""
     names: dict[tuple[str, str], list[str]] = {}
     for service in {one.name: one for one in services}.values():
         for status in statuses(service):
@@ -144,7 +147,7 @@ def lines(services: Iterable[Target]) -> list[str]:
 
 def _status(driver: str, backend: Engine | Cluster) -> Status:
     try:
-        found, problem, remedy = backend.resolved(), "", ""
+        found, problem, remedy = backend.resolve_context(), "", ""
     except EngineError as error:
         found, problem, remedy = backend, error.message, error.remedy
     text = found.address or "unknown"
@@ -160,15 +163,15 @@ def _backend(driver: str, params: Json) -> Engine | Cluster:
     return cls(**{field.name: str(params.get(field.name) or "") for field in fields(cls)})
 
 
-def _places(service: Target) -> list[tuple[str, Json]]:
-    """The selector, or else the drivers of the nodes."""
+def _backend_settings(service: Target) -> list[tuple[str, Json]]:
+    """Returns (driver, parameters) of the Docker or Kubernetes selector, or else of each such node."""
     places = list(service.selector.items()) or [(node.control, node.control_params) for node in service.nodes]
     return [(driver, params) for driver, params in places if driver in _KINDS]
 
 
-def _changed(service: Target, change: Callable[[str, Json], Json]) -> Target:
-    """The nodes of a selector get the selector's backend."""
-    if not _places(service):
+def _map_backend_settings(service: Target, change: Callable[[str, Json], Json]) -> Target:
+    """Applies `change` to the service's backend parameters. A selector's nodes get the selector's result."""
+    if not _backend_settings(service):
         return service
     selector = {driver: change(driver, params) for driver, params in service.selector.items()}
 

@@ -13,17 +13,17 @@ UNSEEN = -1  # for the pid of a server whose files this host does not see
 
 
 def capture(node: Node, peers: Sequence[Node], program: str, pid: int = UNSEEN) -> Captured:
-    """The followers of the server, where `program`, the name of the main process, is one or is unknown."""
+    """Records the node's followers if its main process `program` is a database server, or is unknown."""
     if not program and node.connection.manager:  # the main process is then that manager
         return {}
-    facts = kinds.serving(program, node.kind) if program else kinds.of(node.kind)
+    facts = kinds.find_by_program(program, node.kind) if program else kinds.facts_of(node.kind)
     return former_leaders.capture(node, peers, pid) if facts.roles else {}
 
 
 def may_start(captured: Captured) -> bool:
-    """False while a follower leads, or may lead, in the place of the server; `explained` then says so."""
+    """Returns False, and notes why in `captured`, while a follower may lead in the server's place."""
     try:
-        former_leaders.command(captured, None)
+        former_leaders.safe_start_command(captured, None)
     except Refused as refused:
         captured["left_down"] = str(refused)
         return False
@@ -31,7 +31,8 @@ def may_start(captured: Captured) -> bool:
     return True
 
 
-def explained(captured: Captured, node: ReadBack) -> ReadBack:
+def add_leader_details(captured: Captured, node: ReadBack) -> ReadBack:
+    """Adds to a rollback check why the server was left down, or how it has rejoined its cluster."""
     if node.gone is False and "left_down" in captured:
         return replace(node, text=f"{node.text}. {captured['left_down']}", returning=False)
     return former_leaders.read_back(captured, node)

@@ -26,7 +26,7 @@ class Selector(ABC):
 
     @abstractmethod
     def nodes(self, known: Sequence[Node]) -> tuple[Node, ...]:
-        """All that match now, in a steady order; one that does not run is `absent`.
+        """Returns all matching nodes in a stable order. One that does not run is `absent`.
 
         `known` are those that it found last. What has no lasting name of its own keeps the one that it had there.
         Raises EngineError where that can't be found out.
@@ -116,7 +116,7 @@ class Driver:
         return ""
 
     def prepare(self, node: Node) -> bool:
-        """Starts the node, or its link, where that is the driver's task; True where it started something."""
+        """Starts the node or its link if that is the driver's task. Returns whether it started something."""
         return False
 
     def release(self, node: Node) -> None:
@@ -152,7 +152,7 @@ class Driver:
         return True
 
     def stops_instead(self, signal: str) -> str:
-        """What replaces the signal where only a graceful stop is possible: `pod deleted`. Contacts nothing."""
+        """Names what replaces a signal that can't be sent, such as `pod deleted`, or "". Contacts nothing."""
         return ""
 
     def long_shutdown(self, node: Node) -> int:
@@ -179,15 +179,15 @@ class Driver:
         """Reaches the node before the fault, where that takes time. Raises Refused where the signal can't be sent."""
 
     def pinned(self, node: Node) -> Node:
-        """The node with the choices that another host can't make, such as its container. Raises EngineError."""
+        """Returns the node with defaults resolved that another host can't, such as its container. Raises EngineError."""
         return node
 
     def capture_followers(self, node: Node, peers: Sequence[Node], captured: Captured) -> Captured:
-        """More to capture for a fault that ends the node: who may lead in its place meanwhile. Raises Refused."""
+        """Records who may take over as leader while a fault has ended the node. Raises Refused."""
         return {}
 
     def victim(self, node: Node) -> str:
-        """What a fault would hit, in words: `pid 4711, etcd --name n1`; "" where nothing is found."""
+        """Describes what a fault would hit, such as `pid 4711, etcd --name n1`, or returns ""."""
         return ""
 
     def footprint(self, node: Node) -> Footprint:
@@ -195,7 +195,7 @@ class Driver:
         return Footprint()
 
     def life(self, node: Node, before: str) -> Life | None:
-        """The present life of the node, and how the one with the id `before` ended; None where lives aren't known.
+        """Returns the node's current life and how the life `before` ended, or None if the driver can't tell.
 
         Raises EngineError where it can't be asked now.
         """
@@ -225,7 +225,7 @@ REGISTRY: Registry[Driver] = Registry("engine.drivers", Driver, "driver", of_sto
 
 
 def control(node: Node) -> Driver | None:
-    """The driver that controls `node`; None where it can only be looked at. Raises BadInput."""
+    """Returns the driver that controls the node, or None if it has none. Raises BadInput."""
     if not node.control:
         return None
     cls, place = REGISTRY.get(node.control, "driver"), f"driver.{node.control}"

@@ -24,11 +24,11 @@ FOR_DOCKER = (
 
 @cache
 def bundle(with_psutil: bool) -> tuple[str, bytes]:
-    """The name `engine-<digest>` and the content, a compressed tar that depends on nothing but the files."""
+    """Packs the engine for a remote host. Returns the name `engine-<digest>` and a reproducible tar.gz."""
     root = Path(engine.__file__).parent
     files = {f"engine/{path.relative_to(root)}": path for path in root.rglob("*.py")}
     for package in (*PURE_PYTHON, *FOR_DOCKER, *["psutil"] * with_psutil):
-        files |= _files(package)
+        files |= _package_files(package)
     tar = io.BytesIO()
     with tarfile.open(fileobj=tar, mode="w") as archive:
         for name, path in sorted(files.items()):
@@ -40,13 +40,13 @@ def bundle(with_psutil: bool) -> tuple[str, bytes]:
     return name, gzip.compress(tar.getvalue(), mtime=0)
 
 
-def portable(version: tuple[int, int], ours: tuple[int, int]) -> bool:
-    """Whether our psutil runs on a Python `version`, where the machine is alike: by the stable interface."""
-    bound = [p for p in _files("psutil") if p.endswith(".so") and ".abi3." not in p]
+def is_psutil_portable(version: tuple[int, int], ours: tuple[int, int]) -> bool:
+    """Returns whether this host's psutil also runs on Python `version`, given a similar machine."""
+    bound = [p for p in _package_files("psutil") if p.endswith(".so") and ".abi3." not in p]
     return version == ours or not bound
 
 
-def _files(package: str) -> dict[str, Path]:
+def _package_files(package: str) -> dict[str, Path]:
     root = Path(importlib.import_module(package).__path__[0])
     suffixes = (".py", *EXTENSION_SUFFIXES) if package == "psutil" else (".py", ".pem")
     return {

@@ -5,14 +5,14 @@ from contextlib import closing, suppress
 
 from engine import proxy, state
 from engine.drivers.link import Link
-from engine.drivers.local.calls_in_kernel import is_loopback, standing
+from engine.drivers.local.calls_in_kernel import find_standing_actor, is_loopback
 from engine.drivers.local.node_pids import key_of, pids_of
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import processes
 from engine.host.network import networks, ports
-from engine.host.network.segments import packed
+from engine.host.network.segments import pack_address
 from engine.host.network.tcp_sockets import Sockets
-from engine.target import UDP, Node, identity, split_address
+from engine.target import UDP, Node, normalize_address, split_address
 from engine.target.capabilities import Captured
 from engine.target.destination import Destination
 from engine.target.disturbances import LinkDisturbance
@@ -22,9 +22,19 @@ class OnLinks:
     def capture(
         self, node: Node, pids: list[int], to: Destination, hows: Sequence[LinkDisturbance]
     ) -> Captured | None:
-        meant = set(map(identity, to.addresses))
-        links = {listen: upstream for listen, upstream in _open_links().items() if identity(listen) in meant}
-        if not links or networks.elsewhere(pids[0]) or standing(node, to) or _goes_around(pids, links):
+        """Records the proxy links that the node's calls pass, or returns None if they bypass them. May raise Refused."""
+        meant = set(map(normalize_address, to.addresses))
+        links = {
+            listen: upstream
+            for listen, upstream in _open_links().items()
+            if normalize_address(listen) in meant
+        }
+        if (
+            not links
+            or networks.is_in_other_network(pids[0])
+            or find_standing_actor(node, to)
+            or _bypasses_links(pids, links)
+        ):
             return None
         if _also_calls_directly(pids, links, to):
             return None
@@ -33,7 +43,7 @@ class OnLinks:
                 f"{to.name} uses UDP, but `to` supports only TCP.",
                 f"Make {to.name} the target of the experiment.",
             )
-        refuse_beyond_links(to, hows)
+        check_proxy_supports(to, hows)
         if any(how.get("hang") == "connect" for how in hows):
             _refuse_shared(to, links)
         captured = {
@@ -42,7 +52,7 @@ class OnLinks:
             "process": processes.identity(pids[0]),
         }
         for listen in links:
-            _tell_apart(node, captured, listen)
+            _register_caller(node, captured, listen)
         return captured
 
     def begin(self, captured: Captured, mark: str) -> str:
@@ -56,7 +66,7 @@ class OnLinks:
         for listen in captured["links"]:
             try:
                 if order["do"] == "disturb" or order.get("calls"):
-                    _tell_apart(node, captured, listen)  # the node or the proxy may have been restarted
+                    _register_caller(node, captured, listen)  # the node or the proxy may have been restarted
                 answers.append(
                     proxy.call(state.root(), {**order, "listen": listen, "openers": [captured["member"]]})
                 )
@@ -72,8 +82,8 @@ class OnLinks:
         return ""
 
 
-def refuse_beyond_links(to: Destination, hows: Sequence[LinkDisturbance]) -> None:
-    """Raises Refused for what a link proxy can't do to TCP."""
+def check_proxy_supports(to: Destination, hows: Sequence[LinkDisturbance]) -> None:
+    """Raises Refused for a fault that the link proxy can't inject into TCP calls."""
     for how in hows:
         if "until_lookup" in how:
             raise Refused(
@@ -95,7 +105,7 @@ def refuse_beyond_links(to: Destination, hows: Sequence[LinkDisturbance]) -> Non
 
 
 def _refuse_shared(to: Destination, links: dict[str, str]) -> None:
-    """A link that ignores handshakes can let only callers of this host through."""
+    """Raises Refused if other hosts may use a link, since ignoring handshakes would block them too."""
     for listen in links:
         if not is_loopback(split_address(listen)[0]):
             raise Refused(
@@ -105,13 +115,13 @@ def _refuse_shared(to: Destination, links: dict[str, str]) -> None:
 
 
 def _open_links() -> dict[str, str]:
-    """The upstream addresses by those of the links."""
+    """Maps the address of each open proxy link to its upstream address."""
     with suppress(proxy.Gone):
         return dict(proxy.call(state.root(), {"do": "hello"})["links"])
     return {}
 
 
-def _goes_around(pids: list[int], links: dict[str, str]) -> bool:
+def _bypasses_links(pids: list[int], links: dict[str, str]) -> bool:
     """Whether the processes have connections to the ports behind the links, and none to the links."""
     own, behind = ({split_address(a.removeprefix(UDP))[1] for a in ends} for ends in (links, links.values()))
     with suppress(OSError), closing(Sockets()) as sockets:
@@ -124,8 +134,8 @@ def _goes_around(pids: list[int], links: dict[str, str]) -> bool:
 def _also_calls_directly(pids: list[int], links: dict[str, str], to: Destination) -> bool:
     """Whether the processes have a connection to a node without a link, as to a broker that another one advertises."""
     linked = {split_address(a.removeprefix(UDP))[1] for a in (*links, *links.values())}
-    known = (split_address(identity(address)) for address in to.addresses)
-    others = {(packed(host), port) for host, port in known if port not in linked}
+    known = (split_address(normalize_address(address)) for address in to.addresses)
+    others = {(pack_address(host), port) for host, port in known if port not in linked}
     with suppress(OSError), closing(Sockets()) as sockets:
         called = {
             f"socket:[{s.inode}]": ends.destination_port
@@ -136,7 +146,8 @@ def _also_calls_directly(pids: list[int], links: dict[str, str], to: Destination
     return False
 
 
-def _tell_apart(node: Node, captured: Captured, listen: str) -> None:
+def _register_caller(node: Node, captured: Captured, listen: str) -> None:
+    """Tells the link proxy the node's current pid, so that it recognizes the node's connections."""
     pids = [captured["process"]["pid"]]
     if processes.status(captured["process"]) == "gone":
         pids = []

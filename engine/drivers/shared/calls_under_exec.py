@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from engine import proxy
 from engine.drivers.local.node_pids import pids_of
-from engine.drivers.shared.calls_on_links import refuse_beyond_links
+from engine.drivers.shared.calls_on_links import check_proxy_supports
 from engine.errors import EngineError, Refused
 from engine.host import processes, under_exec
 from engine.host.network import networks
@@ -21,10 +21,10 @@ class UnderExec:
     def capture(
         self, node: Node, pids: list[int], to: Destination, hows: Sequence[LinkDisturbance]
     ) -> Captured | None:
-        if not (place := place_of(pids)):
+        if not (place := find_relay(pids)):
             return None
-        refuse_beyond_links(to, hows)
-        if not any(map(_is_known, to.addresses)):
+        check_proxy_supports(to, hows)
+        if not any(map(_is_resolvable, to.addresses)):
             raise Refused(
                 f"Can't inject faults into calls to {to.name}: its host is not known.", "Check its name."
             )
@@ -41,7 +41,7 @@ class UnderExec:
         place = captured
         if "gone" in map(processes.status, (captured["relay"], captured["process"])):
             with suppress(EngineError):  # a node that is down makes no calls
-                place = place_of(pids_of(node)) or captured
+                place = find_relay(pids_of(node)) or captured
         relay, pid = place["relay"]["pid"], place["process"]["pid"]
         if processes.status(place["relay"]) == "gone":
             raise proxy.Gone(f"{node.name} no longer runs under exec.", "Start it again.")
@@ -54,9 +54,9 @@ class UnderExec:
         return ""
 
 
-def place_of(pids: list[int]) -> Captured | None:
-    """The relay, and the process whose calls are meant: the relay itself where it is one of the node's."""
-    if networks.elsewhere(pids[0]) or not (relay := under_exec.relay_of(pids[0])):
+def find_relay(pids: list[int]) -> Captured | None:
+    """Returns the `exec` relay of these processes and the process whose calls to match, or None."""
+    if networks.is_in_other_network(pids[0]) or not (relay := under_exec.relay_of(pids[0])):
         return None
     return {
         "relay": processes.identity(relay),
@@ -64,7 +64,7 @@ def place_of(pids: list[int]) -> Captured | None:
     }
 
 
-def _is_known(address: str) -> bool:
+def _is_resolvable(address: str) -> bool:
     try:
         return bool(socket.getaddrinfo(*split_address(address), type=socket.SOCK_STREAM))
     except (OSError, UnicodeError):

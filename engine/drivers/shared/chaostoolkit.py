@@ -49,7 +49,7 @@ _FITS: dict[type, tuple[type, ...]] = {float: (float, int), dict: (dict,), list:
 
 def why_not_available() -> str:
     """Why no action can be called on this host; "" where some can be."""
-    if not _allowed():
+    if not _allowed_modules():
         return (
             f"no Chaos Toolkit actions are allowed on this host. List the allowed modules in {ALLOWED}, "
             f"separated by commas, for example {ALLOWED}=chaosaws.ec2,chaosk8s.pod."
@@ -59,16 +59,16 @@ def why_not_available() -> str:
     return ""
 
 
-def _allowed() -> list[str]:
+def _allowed_modules() -> list[str]:
     return [name for part in os.environ.get(ALLOWED, "").split(",") if (name := part.strip())]
 
 
-def refuse(function: str) -> None:
+def check_allowed(function: str) -> None:
     """Raises Refused where the function is in a module that CHAOSBOARD_ACTIONS does not allow."""
     if why := why_not_available():
         raise Refused(f"{function} was not called: {why}")
     module = function.rpartition(".")[0]
-    if not any(module == name or module.startswith(f"{name}.") for name in _allowed()):
+    if not any(module == name or module.startswith(f"{name}.") for name in _allowed_modules()):
         raise Refused(
             f"{function} is not among the actions that are allowed on this host.",
             f"To allow it, add {module or 'its module'} to {ALLOWED}.",
@@ -78,8 +78,8 @@ def refuse(function: str) -> None:
 def check(calls: Sequence[ActionCall], configuration: dict[str, str], seconds: float) -> None:
     """Raises Refused where a function is missing or not allowed, or does not take the arguments."""
     for call in calls:
-        refuse(call["function"])
-    _ask({"do": "check", "calls": list(calls), "configuration": configuration}, seconds)
+        check_allowed(call["function"])
+    _run_in_child({"do": "check", "calls": list(calls), "configuration": configuration}, seconds)
 
 
 def run(call: ActionCall, configuration: dict[str, str], seconds: float, mark: str = "") -> Any:
@@ -87,19 +87,21 @@ def run(call: ActionCall, configuration: dict[str, str], seconds: float, mark: s
 
     With a `mark` its processes can be found and ended by it, see `engine.host.actor.end`.
     """
-    refuse(call["function"])
-    return _ask({"do": "run", "calls": [call], "configuration": configuration}, seconds, mark)["returned"]
+    check_allowed(call["function"])
+    return _run_in_child({"do": "run", "calls": [call], "configuration": configuration}, seconds, mark)[
+        "returned"
+    ]
 
 
 def look(call: ActionCall, tolerance: Any, configuration: dict[str, str], seconds: float) -> tuple[bool, Any]:
     """Whether what the function returns is within the tolerance, in Chaos Toolkit's sense; and what it is."""
-    refuse(call["function"])
+    check_allowed(call["function"])
     message: Message = {"do": "look", "calls": [call], "configuration": configuration, "tolerance": tolerance}
-    answer = _ask(message, seconds)
+    answer = _run_in_child(message, seconds)
     return bool(answer["within"]), answer["returned"]
 
 
-def _ask(message: Message, seconds: float, mark: str = "") -> Json:
+def _run_in_child(message: Message, seconds: float, mark: str = "") -> Json:
     environ = {name: value for name, value in os.environ.items() if name not in SECRETS}
     environ |= {PART: "action", **({MARK: mark} if mark else {})}
     names = " and ".join(call["function"] for call in message["calls"])
@@ -144,16 +146,16 @@ def _check_call(call: ActionCall, configuration: dict[str, str]) -> None:
     ensure_activity_is_valid(_activity(call))
     module, _, name = call["function"].rpartition(".")
     function = getattr(importlib.import_module(module), name)
-    refuse(f"{function.__module__}.{name}")  # the module may only import the function from another one
+    check_allowed(f"{function.__module__}.{name}")  # the module may only import the function from another one
     given = substitute(call["arguments"], configuration, None) or {}
     hints = typing.get_type_hints(inspect.unwrap(function))
     for argument, value in given.items():
         wanted = hints.get(argument)
-        if wanted in _NAMES and not _is(value, wanted):
+        if wanted in _NAMES and not _has_type(value, wanted):
             raise Refused(f"{argument} of {call['function']} must be {_NAMES[wanted]}, not {value!r}.")
 
 
-def _is(value: object, wanted: type) -> bool:
+def _has_type(value: object, wanted: type) -> bool:
     if isinstance(value, bool):
         return wanted is bool
     return isinstance(value, _FITS.get(wanted, (wanted,)))

@@ -31,7 +31,7 @@ class HasVolumes(Protocol):
 
 
 def find(driver: Any, node: Node, given: str = "") -> list[Path]:
-    """Returns paths of this host, the main directory first. Raises Refused if none is found."""
+    """Returns the node's data directories on this host, the main one first. Raises Refused without any."""
     if isinstance(driver, RemoteDriver):
         raise Refused(
             f"The files of {node.name} are on another host.", "Enter its data directory in `directory`."
@@ -42,12 +42,12 @@ def find(driver: Any, node: Node, given: str = "") -> list[Path]:
     pids = pids_of(driver, node)
     root = f"/proc/{pids[0]}/root"
     try:
-        paths = [given] if given else _of_processes(kinds.of(node.kind), pids, root)
+        paths = [given] if given else _infer_from_processes(kinds.facts_of(node.kind), pids, root)
     except (psutil.Error, OSError):
         raise Unreachable(f"Can't read the processes of {node.name}.", "Try again as root.") from None
-    paths = outermost(mounts.within(root, path) for path in paths)
+    paths = outermost(mounts.resolve_in_root(root, path) for path in paths)
     if isinstance(driver, HasVolumes):
-        paths = _on_host(node, paths, driver._volumes())
+        paths = _to_host_paths(node, paths, driver._volumes())
     if not paths:
         raise Refused(f"The data directory of {node.name} was not found.", "Enter it in `directory`.")
     return [Path(os.path.realpath(path)) for path in paths]
@@ -66,8 +66,8 @@ def outermost(paths: Iterable[str]) -> list[str]:
     return [path for path in unique if not any(PurePath(other) in PurePath(path).parents for other in unique)]
 
 
-def _on_host(node: Node, paths: Sequence[str], volumes: Mapping[str, str]) -> list[str]:
-    """Also accepts the host's path of a volume. Without a path, a container's only volume has its data."""
+def _to_host_paths(node: Node, paths: Sequence[str], volumes: Mapping[str, str]) -> list[str]:
+    """Maps container paths to host paths by their volumes. Without paths, returns the only volume."""
     if not paths and len(volumes) == 1:
         return list(volumes.values())
     by_path = {source: source for source in volumes.values()} | dict(volumes)
@@ -78,16 +78,19 @@ def _on_host(node: Node, paths: Sequence[str], volumes: Mapping[str, str]) -> li
                 f"{path} of {node.name} is not on a volume.", "Give the container a volume for its data."
             )
         place = max(around, key=len)
-        found.append(by_path[place] + mounts.within(by_path[place], str(path.relative_to(place))))
+        found.append(by_path[place] + mounts.resolve_in_root(by_path[place], str(path.relative_to(place))))
     return found
 
 
-def _of_processes(facts: Kind, pids: Sequence[int], root: str) -> list[str]:
-    """Returns paths as the node sees them."""
+def _infer_from_processes(facts: Kind, pids: Sequence[int], root: str) -> list[str]:
+    """Infers the data directories, as the node sees them, from its settings and its open files."""
     named = (pid for pid in pids if psutil.Process(pid).name() in facts.programs)
-    writing = (pid for pid in pids if any(_written(pid)))  # the first process may be a wrapper
+    writing = (pid for pid in pids if any(_files_open_for_writing(pid)))  # the first process may be a wrapper
     server = next(chain(named, writing), pids[0])
-    cwd, files = processes.link(f"/proc/{server}/cwd"), [file for pid in pids for file in _written(pid)]
+    cwd, files = (
+        processes.link(f"/proc/{server}/cwd"),
+        [file for pid in pids for file in _files_open_for_writing(pid)],
+    )
     patterns = (*facts.data_files, *filter(None, [facts.data_lock]))
     folders = {os.path.dirname(file) for file in files if not file.endswith(NO_DATA)}
     found = [os.path.join(cwd, path) for path in _named_by_settings(facts, server, root, cwd)]
@@ -105,12 +108,13 @@ def _of_processes(facts: Kind, pids: Sequence[int], root: str) -> list[str]:
 
 def _named_by_settings(facts: Kind, pid: int, root: str, cwd: str) -> list[str]:
     """Returns the data directories that the server's options, variables or files name."""
-    settings = start_settings.of_process(pid, root, cwd) if facts.data_settings else []
+    settings = start_settings.process_settings(pid, root, cwd) if facts.data_settings else []
     values = (parser.last_value(name, settings) for name in facts.data_settings)
     return [value for value in values if value and value != parser.UNREAD and not value.startswith("$")]
 
 
 def _data_folder(facts: Kind, path: str, root: str) -> str:
+    """Returns the store's usual data folder below or above `path`, or else `path`."""
     if not facts.data_folder:
         return path
     if os.path.isdir(f"{root}{path}/{facts.data_folder}"):
@@ -118,7 +122,7 @@ def _data_folder(facts: Kind, path: str, root: str) -> str:
     return next((str(above) for above in PurePath(path).parents if above.name == facts.data_folder), path)
 
 
-def _written(pid: int) -> Iterator[str]:
+def _files_open_for_writing(pid: int) -> Iterator[str]:
     """Yields the files that a process has open for writing, without its standard output and errors."""
     process = Path(f"/proc/{pid}")
     with suppress(FileNotFoundError):  # a child may have ended

@@ -18,7 +18,11 @@ from engine.target.capabilities import Captured
 
 
 def capture(node: Node, packets: Captured) -> Captured:
-    """Returns the `electors` to block, each with its `id`, its `name`, and its `pid` or `host`.
+    """Returns the electors, such as Sentinels, that a partition must block, each with its `pid` or `host`.
+
+    One that shares its host with the node, or with a node on the same side, stays on that side. On the node's host, its
+    ports join the `manager_ports`, so that it can't learn of a failover from the other side. Raises Refused if most stay
+    in touch with the node.
 
     One that shares its host with the node, or with a node on the same side, stays on that side.
     On the node's host, its ports join the `manager_ports`, so that it can't learn of a failover from the other side.
@@ -27,7 +31,7 @@ def capture(node: Node, packets: Captured) -> Captured:
     if packets.get("between") == "all":  # that blocks every caller
         return {"electors": []}
     electors = managers.electors(node)
-    found = _processes(electors, packets) if electors and packets["shared"] else {}
+    found = _find_elector_pids(electors, packets) if electors and packets["shared"] else {}
     pids, beside = (found, []) if "members" in packets else ({}, list(found.values()))
     blocked: list[Json] = []
     spared = []
@@ -45,7 +49,7 @@ def capture(node: Node, packets: Captured) -> Captured:
             f"at {join(sorted(set(spared)))}: clients or nodes use the same address.",
             "Use separate addresses, or set `coordinator: keep`.",
         )
-    own_ports = networks.listening(beside, beside[0]) if beside else []
+    own_ports = networks.listening_ports(beside, beside[0]) if beside else []
     return {"electors": blocked, "manager_ports": [*packets["manager_ports"], *own_ports]}
 
 
@@ -57,9 +61,9 @@ def _has_own_address(elector: Elector, packets: Captured) -> bool:
     return is_with_peer or not (elector.with_clients or elector.with_node)
 
 
-def _processes(electors: Sequence[Elector], packets: Captured) -> dict[str, int]:
+def _find_elector_pids(electors: Sequence[Elector], packets: Captured) -> dict[str, int]:
     """By id, the pids of the electors in the node's network. A proxy that carries their calls is not one."""
-    ids = {(segments.packed(elector.host), elector.port): elector.id for elector in electors}
+    ids = {(segments.pack_address(elector.host), elector.port): elector.id for elector in electors}
     with closing(networks.inside(networks.path(packets["namespace"]), Sockets)) as sockets:
         calls = list(sockets.open_to(packets["ports"]))
     links = {f"socket:[{socket.inode}]": ids[ends[:2]] for ends, socket in calls if ends[:2] in ids}

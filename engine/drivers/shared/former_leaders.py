@@ -11,12 +11,12 @@ from dataclasses import replace
 from pathlib import Path
 
 from engine import kinds, managers
-from engine.drivers.shared.roles import Roles, answer, roles_of
+from engine.drivers.shared.roles import Roles, ask_or_none, roles_of
 from engine.errors import EngineError, Refused
 from engine.formats.text import count, join
 from engine.host import local_servers, processes
 from engine.host.local_servers import LocalServer
-from engine.target import Node, identity, split_address
+from engine.target import Node, normalize_address, split_address
 from engine.target.capabilities import Captured, ReadBack
 
 __all__ = [
@@ -32,7 +32,7 @@ NO_CONTACT = "Its host has lost contact with chaosboard, and can't tell whether 
 
 
 def capture(node: Node, peers: Sequence[Node], pid: int) -> Captured:
-    """What `command` needs. Of a leader, that includes its followers: their names by their addresses."""
+    """Records what a safe restart needs: the node's data directory and, for a leader, its followers."""
     captured: Captured = {}
     if server := local_servers.of_process(pid):
         relatives = [str(other.data) for other in server.find_relatives()]
@@ -51,6 +51,7 @@ def ask_for_remote(node: Node, peers: Sequence[Node]) -> Captured:
 
 
 def _ask_followers(node: Node, peers: Sequence[Node]) -> Captured:
+    """Returns the node's followers under `led` if it leads and no manager would demote it, or else {}."""
     if cls := roles_of(node.kind):
         roles, names = cls(node.connection), {peer.own_address: peer.name for peer in peers}
         with contextlib.suppress(EngineError, ImportError):
@@ -64,7 +65,7 @@ def _ask_followers(node: Node, peers: Sequence[Node]) -> Captured:
 def refuse_unseen_standbys(node: Node, pid: int, captured: Captured) -> None:
     """Raises Refused for a primary with a standby whose promotion would go unnoticed."""
     if unseen := captured.get("led", {}).get("unseen"):
-        raise _cannot_check(node, unseen)
+        raise _unchecked_standbys_error(node, unseen)
     server = local_servers.of_process(pid)
     if server is None or server.is_standby():
         return
@@ -80,7 +81,7 @@ def refuse_unseen_standbys(node: Node, pid: int, captured: Captured) -> None:
         host, port = split_address(address)
         seen.add(str(port) if processes.is_local(host) else address)
     if standbys > len(seen):
-        raise _cannot_check(node, standbys - len(seen))
+        raise _unchecked_standbys_error(node, standbys - len(seen))
 
 
 def _count_standbys(node: Node, server: LocalServer) -> int | None:
@@ -89,14 +90,14 @@ def _count_standbys(node: Node, server: LocalServer) -> int | None:
     return cls(node.connection).count_standbys(node.own_address) if cls else None
 
 
-def _cannot_check(node: Node, standbys: int) -> Refused:
+def _unchecked_standbys_error(node: Node, standbys: int) -> Refused:
     return Refused(
         f"{node.name} could come back as a second primary: {count(standbys, 'standby')} can't be checked.",
         "Add all standbys to the service, or set restart_command.",
     )
 
 
-def command(captured: Captured, argv: list[str] | None) -> list[str] | None:
+def safe_start_command(captured: Captured, argv: list[str] | None) -> list[str] | None:
     """The command that starts the node without making a second leader. `argv` is None where it can't be changed.
 
     Raises Refused where the node must stay down.
@@ -111,15 +112,16 @@ def command(captured: Captured, argv: list[str] | None) -> list[str] | None:
                 f"Can't check the node's followers: the service type {led['kind']} is unknown.",
                 "Install its plug-in.",
             )
-        argv = _beside_followers(captured, cls.of(led), led["followers"], argv)
+        argv = _adapt_to_successor(captured, cls.of(led), led["followers"], argv)
     if server and (promoted := server.find_successor(captured.get("relatives", ()))):
-        raise _stays_down(f"the server of {promoted.data}")
+        raise _second_primary_error(f"the server of {promoted.data}")
     return argv
 
 
-def _beside_followers(
+def _adapt_to_successor(
     captured: Captured, roles: Roles, followers: dict[str, str], argv: list[str] | None
 ) -> list[str] | None:
+    """Returns the command that follows a promoted follower, if any. Raises Refused if the node must stay down."""
     if roles.rejoins:
         return argv
     succession = captured if "is_told" in captured["led"] else ask_succession(captured)
@@ -130,8 +132,8 @@ def _beside_followers(
         )
     leader = succession.get("promoted", "")
     changed = roles.arguments(argv, leader) if argv else None
-    if leader and changed is None and kinds.of(captured["led"]["kind"]).stays_leader:
-        raise _stays_down(followers[leader])
+    if leader and changed is None and kinds.facts_of(captured["led"]["kind"]).stays_leader:
+        raise _second_primary_error(followers[leader])
     captured["follows"] = followers[leader] if leader and changed else ""
     captured["to_demote_for"] = leader if changed is None and "is_told" not in captured["led"] else ""
     return changed
@@ -141,11 +143,11 @@ def ask_succession(captured: Captured) -> Captured:
     """Returns the address of the follower that was `promoted`, or else the `doubt` that one may be. Both may be ""."""
     led, silent = captured["led"], []
     if (cls := roles_of(led["kind"])) and not (roles := cls.of(led)).rejoins:
-        held = [identity(address) for address in captured.get("held", ())]
+        held = [normalize_address(address) for address in captured.get("held", ())]
         for address, name in led["followers"].items():
-            if leads := answer(roles.leads, address):
+            if leads := ask_or_none(roles.leads, address):
                 return {"promoted": address, "doubt": ""}
-            if leads is None and identity(address) not in held:
+            if leads is None and normalize_address(address) not in held:
                 silent.append(name)
     verb = "does" if len(silent) == 1 else "do"
     doubt = f"{join(silent)} {verb} not answer, and may have been promoted." if silent else ""
@@ -153,7 +155,7 @@ def ask_succession(captured: Captured) -> Captured:
 
 
 def note_succession(captured: Captured, succession: Captured | None) -> None:
-    """Keeps what a remote host is told for one attempt of the rollback. An earlier answer may no longer be true."""
+    """Stores which follower was promoted, for one rollback attempt on a remote host. Answers go stale."""
     led = captured["led"]
     if "is_told" in led and led["followers"]:
         captured |= succession or {"doubt": NO_CONTACT}
@@ -181,6 +183,7 @@ def read_back_remote(captured: Captured, node: Node, started: ReadBack) -> ReadB
 
 
 def _demote(led: Captured, leader: str, node: Node, started: ReadBack) -> ReadBack:
+    """Makes a restarted node follow `leader` if it still leads, and adds the result to the rollback check."""
     if (cls := roles_of(led["kind"])) is None:
         return started
     roles, name = cls.of(led), led["followers"][leader]
@@ -190,14 +193,16 @@ def _demote(led: Captured, leader: str, node: Node, started: ReadBack) -> ReadBa
         if roles.make_follow(node.own_address, leader):
             return replace(started, text=f"{started.text}; chaosboard made it a replica of {name}")
     except EngineError as error:
-        if kinds.of(led["kind"]).stays_leader:  # its host starts it only as a follower, or through a manager
+        if kinds.facts_of(
+            led["kind"]
+        ).stays_leader:  # its host starts it only as a follower, or through a manager
             return started
         return ReadBack(False, f"{started.text}, but may be a second primary. {error}", returning=True)
     return ReadBack(False, f"{started.text}, but is a second primary beside {name}. Rejoin it as a standby.")
 
 
 def read_back(captured: Captured, node: ReadBack) -> ReadBack:
-    """A restarted leader that rejoins its cluster by itself is back only when it has done so."""
+    """Extends a restarted leader's rollback check: it is back only once it has rejoined its cluster."""
     led = captured.get("led")
     cls = roles_of(led["kind"]) if led and "is_told" not in led and node.gone and not node.untouched else None
     if cls is None or not (roles := cls.of(captured["led"])).rejoins:
@@ -215,7 +220,7 @@ def _find_server(captured: Captured) -> LocalServer | None:
     return local_servers.of_data(Path(folder)) if folder else None
 
 
-def _stays_down(leader: str) -> Refused:
+def _second_primary_error(leader: str) -> Refused:
     return Refused(
         f"{leader} was promoted, so this node would be a second primary.",
         "Rejoin it as a standby.",

@@ -82,16 +82,16 @@ class FoundProcess(Driver):
             pid = _listener(node, self.port)
             return pm2.instance_at(pid, self.port, node.own_endpoint[0]) or processes.main_process(pid)
         if self.match:
-            return self._matching()
+            return self._find_by_command_line()
         try:
-            return self._from_file(self._file())
+            return self._read_pid_file(self._pid_file_path())
         except Unreachable:
-            if process := starting.living(self._file()):
+            if process := starting.noted_if_running(self._pid_file_path()):
                 return process["pid"]
             raise
 
     def footprint(self, node: Node) -> footprints.Footprint:
-        """With the other instances that a fault would hit under pm2, and with the failover manager of a server."""
+        """Identifies the process, the other pm2 instances that a fault would hit, and its failover manager."""
         pids = [self.find(node)]
         with contextlib.suppress(EngineError):  # a manager that does not answer hides no process
             pids += managers.processes_of(pids, node.kind)
@@ -105,16 +105,16 @@ class FoundProcess(Driver):
         if process is None or status(process) == "gone" or time.monotonic() - found_at > FOUND_MAX_AGE:
             _last_found.pop(key, None)
             try:
-                process = self._living(node)
+                process = self._find_even_if_port_closed(node)
             except Unreachable as error:
                 is_hidden = cause_of(error.message) is Cause.OTHER_USER
-                if is_hidden or (self.pid_file and _is_unreadable(self._file())):
+                if is_hidden or (self.pid_file and _is_unreadable(self._pid_file_path())):
                     raise
                 return not_running(uncapitalize(error.message).rstrip("."))
             _last_found[key] = time.monotonic(), process
         return why_not_working(process)
 
-    def _living(self, node: Node) -> Identity:
+    def _find_even_if_port_closed(self, node: Node) -> Identity:
         """Returns the node's process, also if it has closed its port for a while. Raises Unreachable.
 
         The note is a file, since the port may already be closed when another run first asks.
@@ -125,15 +125,15 @@ class FoundProcess(Driver):
         try:
             process = identity(self.find(node))
         except Unreachable:
-            if last := starting.living(key):
+            if last := starting.noted_if_running(key):
                 return last
             raise
-        if process != starting.noted(key):
-            starting.note(key, process)
+        if process != starting.read_note(key):
+            starting.write_note(key, process)
         return process
 
-    def _matching(self) -> int:
-        pids = processes.matching(self.match)
+    def _find_by_command_line(self) -> int:
+        pids = processes.find_by_command_line(self.match)
         eldest = [pid for pid in pids if not set(processes.ancestors(pid)) & set(pids)]
         if not eldest:
             raise Unreachable(f"No process has {self.match!r} in its command line.", "Start it first.")
@@ -152,14 +152,14 @@ class FoundProcess(Driver):
         except Refused:
             return self.command
 
-    def _file(self) -> Path:
+    def _pid_file_path(self) -> Path:
         if self.pid_file:
             return Path(self.pid_file)
         name = hashlib.sha256(json.dumps([self._identifying_command(), self.cwd]).encode()).hexdigest()[:16]
         return state.root() / "started" / f"{name}.pid"
 
-    def _from_file(self, file: Path) -> int:
-        """Any user can enter the path, so the error does not say whether another kind of file is there."""
+    def _read_pid_file(self, file: Path) -> int:
+        """Returns the running pid in the file. Errors hide whether the file exists, as any user can name it."""
         text = []
         with contextlib.suppress(OSError, ValueError):
             if file.is_file():
@@ -178,10 +178,10 @@ class FoundProcess(Driver):
         return pid
 
     def _by_pid(self, pid: int) -> int:
-        """`pid`, or the process that took its place since it was first seen. Raises Unreachable."""
-        if recorded := self._recorded(pid):
+        """Returns `pid`, or the pid of the process that has replaced it. Raises Unreachable."""
+        if recorded := self._pid_or_replacement(pid):
             return recorded
-        known = state.read(self._trace()) or {}
+        known = state.read(self._replacement_file()) or {}
         place = known.get("place")
         # Without a port, only its age tells a successor from a sibling with the same command line.
         if place and (successor := self._successor(place, since=0 if place["endpoints"] else None)):
@@ -190,11 +190,11 @@ class FoundProcess(Driver):
         raise Unreachable(f"There is no process with pid {pid}.", "Enter its current pid.")
 
     def _successor(self, place: successors.Place, since: int | None = None) -> int:
-        """As `successors.successor`, but never a worker that another node has claimed."""
+        """Returns the pid of the process that replaced this one, or 0. Skips workers that other nodes claim."""
         if place["endpoints"]:
             return successors.successor(place, since)
         with self._heirs() as known:
-            if pid := successors.successor(place, since, known.of_others()):
+            if pid := successors.successor(place, since, known.claimed_by_others()):
                 known.claim(pid)
             return pid
 
@@ -202,17 +202,17 @@ class FoundProcess(Driver):
         ways = [self.pid, self.pid_file, self.port, self.match, self._identifying_command(), self.cwd]
         return heirs(hashlib.sha256(json.dumps(ways).encode()).hexdigest()[:16])
 
-    def _recorded(self, pid: int) -> int:
+    def _pid_or_replacement(self, pid: int) -> int:
         """`pid`, or the one that is recorded in its place; 0 where neither runs."""
         process = _identity_or_none(pid)
-        known = state.read(self._trace()) or {}
+        known = state.read(self._replacement_file()) or {}
         if status(process) != "gone" and process != known.get("old"):
             self._remember(process, process)
         elif status(process) == "gone":
             process = known.get("new", process)
         return process["pid"] if status(process) != "gone" else 0
 
-    def _trace(self) -> Path:
+    def _replacement_file(self) -> Path:
         """The file that tells who took the place of a process given by its pid."""
         return state.root() / "started" / f"{self.pid}.json"
 
@@ -220,36 +220,36 @@ class FoundProcess(Driver):
         """Records that `new` runs in the place of `old`, the process that was given by its pid."""
         place = successors.capture(processes.tree(new["pid"]))
         if not place["endpoints"]:  # it has just been started, and does not listen yet
-            before = (state.read(self._trace()) or {}).get("place", place)
+            before = (state.read(self._replacement_file()) or {}).get("place", place)
             place["endpoints"] = before["endpoints"]
         with contextlib.suppress(OSError):  # a rollback needs it only where the process changes once more
-            state.write(self._trace(), {"old": old, "new": new, "place": place}, room=TRACE_ROOM)
+            state.write(self._replacement_file(), {"old": old, "new": new, "place": place}, room=TRACE_ROOM)
 
     def _still_starting(self, captured: Captured) -> int:
-        """The successor that `_note` has recorded, before it has its port or its title; 0 where there is none."""
-        process = starting.noted(self._starting_key(captured))
+        """Returns the pid of a recorded replacement that has no port or title yet, or 0."""
+        process = starting.read_note(self._starting_key(captured))
         if process is None or process["started"] <= captured["family"][0]["started"]:
             return 0
         if status(process) != "gone":
             return process["pid"]
-        return starting.left_by(process) if self.restart_command else 0
+        return starting.find_background_child(process) if self.restart_command else 0
 
     def _starting_key(self, captured: Captured) -> object:
-        """Nodes with the same port differ in their address. Records of earlier versions have none."""
+        """Returns the key of the note on a starting process. Its address separates nodes with equal ports."""
         return (self, captured["address"]) if self.port and "address" in captured else self
 
-    def _note(self, captured: Captured, new: Identity) -> None:
+    def _record_replacement(self, captured: Captured, new: Identity) -> None:
         """Records that `new` runs in the place of the captured process, where `find` would not see it."""
         if self.pid is not None:
-            known = state.read(self._trace()) or {"old": captured["family"][0]}
+            known = state.read(self._replacement_file()) or {"old": captured["family"][0]}
             with contextlib.suppress(Unreachable):  # one that goes to the background ends at once
                 self._remember(known["old"], new)
         elif captured.get("pid_file_patience"):
-            starting.note(self._file(), new)
+            starting.write_note(self._pid_file_path(), new)
         elif self.port or self.match:
-            starting.note(self._starting_key(captured), new)
+            starting.write_note(self._starting_key(captured), new)
         else:
-            respawn.write_pid(self._file(), new["pid"])
+            respawn.write_pid(self._pid_file_path(), new["pid"])
 
 
 def _listener(node: Node, port: int) -> int:

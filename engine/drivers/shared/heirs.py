@@ -21,7 +21,7 @@ class Heirs:
     def __init__(self, folder: Path, node: str) -> None:
         self._folder, self._node = folder, node
 
-    def of_others(self) -> set[int]:
+    def claimed_by_others(self) -> set[int]:
         return {pid for pid, node in self._claims() if node != self._node}
 
     def own(self) -> set[int]:
@@ -43,7 +43,7 @@ class Heirs:
 
 @contextmanager
 def heirs(node: str) -> Iterator[Heirs]:
-    """No other node claims a process meanwhile. `node` has only letters and digits."""
+    """Yields the claims on restarted workers under a lock. `node` has only letters and digits."""
     folder = state.root() / "started" / "heirs"
     with ExitStack() as stack:
         with suppress(OSError):

@@ -13,7 +13,7 @@ from engine.formats.text import in_order
 from engine.host import processes
 from engine.host.network import listening, ports
 from engine.parameters import param
-from engine.target import Node, Target, nowhere, split_address
+from engine.target import Node, Target, placeholder_address, split_address
 
 
 @dataclass(frozen=True)
@@ -30,13 +30,13 @@ class Units(Selector):
         ports.check_ranges(self.port)
 
     def nodes(self, known: Sequence[Node]) -> tuple[Node, ...]:
-        units = systemctl.matching(self.user_manager, self.unit)
-        return _with_ended(map(self._node, units), known)
+        units = systemctl.find_services(self.user_manager, self.unit)
+        return _add_ended_nodes(map(self._node, units), known)
 
     def _node(self, unit: dict[str, str]) -> Node:
         name = unit["Id"].removesuffix(".service")
         there = listening.addresses(systemctl.pids(unit["ControlGroup"]))
-        without = nowhere(name) if self.port else ""
+        without = placeholder_address(name) if self.port else ""
         address = next((a for a in there if ports.is_among(split_address(a)[1], self.port)), without)
         driver: Json = {"unit": unit["Id"], **({"user_manager": True} if self.user_manager else {})}
         return Node(name, address, control="systemd", control_params=driver)
@@ -57,7 +57,7 @@ class Servers(Selector):
         ports.check_ranges(self.port)
 
     def nodes(self, known: Sequence[Node]) -> tuple[Node, ...]:
-        """Each server once, at its first port. It is known by that port, whatever its process id is."""
+        """Returns one node for each matching server, identified by its lowest port and not by its pid."""
         holders = processes.holders()
         servers: dict[int, Node] = {}
         for port in sorted(port for port in holders if ports.is_among(port, self.port)):
@@ -66,11 +66,11 @@ class Servers(Selector):
                 with suppress(psutil.Error):  # it ended meanwhile, or belongs to another user
                     line = " ".join(psutil.Process(pid).cmdline())
                     if pid not in servers and self.match in line and not listening.is_protected(pid, holders):
-                        servers[pid] = _server(pid, port, known, alone=len(eldest) == 1)
-        return _with_ended(servers.values(), known)
+                        servers[pid] = _build_server_node(pid, port, known, alone=len(eldest) == 1)
+        return _add_ended_nodes(servers.values(), known)
 
 
-def _server(pid: int, port: int, known: Sequence[Node], *, alone: bool) -> Node:
+def _build_server_node(pid: int, port: int, known: Sequence[Node], *, alone: bool) -> Node:
     """Returns the node of a process. It is `alone` if no other one listens on its port, at another address.
 
     A known node keeps its name when such a neighbor starts or ends.
@@ -86,19 +86,19 @@ def _server(pid: int, port: int, known: Sequence[Node], *, alone: bool) -> Node:
     return Node(name, address, control="process", control_params={"port": port})
 
 
-def _with_ended(found: Iterable[Node], known: Iterable[Node]) -> tuple[Node, ...]:
-    """The nodes in order, also the known ones that ended: nobody can tell here that they are not wanted any more."""
+def _add_ended_nodes(found: Iterable[Node], known: Iterable[Node]) -> tuple[Node, ...]:
+    """Returns the found nodes in order, plus known ones that have ended, since those may still be wanted."""
     nodes = {node.name: node.gone() for node in known} | {node.name: node for node in found}
     return tuple(sorted(nodes.values(), key=lambda node: in_order(node.name)))
 
 
 def fill_process_ports(service: Target) -> Target:
-    """A process driver that names no process means the one that listens at the node's address."""
-    return replace(service, nodes=tuple(map(_with_port, service.nodes)))
+    """Gives each process driver that names no process the port of its node's address."""
+    return replace(service, nodes=tuple(map(_fill_process_port, service.nodes)))
 
 
 def local_port(address: str) -> int | None:
-    """None for an address of another host: a local process at that port would be the wrong one."""
+    """Returns the address's port, or None if the address belongs to another host."""
     try:
         host, port = split_address(address)
     except ValueError:
@@ -106,7 +106,7 @@ def local_port(address: str) -> int | None:
     return port if processes.is_local(host) else None
 
 
-def _with_port(node: Node) -> Node:
+def _fill_process_port(node: Node) -> Node:
     params = node.control_params
     if node.control != "process" or any(map(params.get, ("pid_file", "port", "match", "pid", "command"))):
         return node

@@ -54,16 +54,20 @@ class Shaper:
 def rules(
     place: Place, how: PacketDisturbance, seconds: float, shaper: Shaper | None = None
 ) -> dict[str, str]:
-    """By family, the body of the table: what `how` does to the packets of `place` for so many seconds."""
+    """Returns the nftables table body, by family, that applies the fault to `place` for `seconds`."""
     if shaper is None:
-        return {"inet": _filter(place, how, seconds, _choice(how), _ANSWERS[how.get("answer", "silence")])}
+        return {
+            "inet": _filter_table(
+                place, how, seconds, _hit_rules(how), _ANSWERS[how.get("answer", "silence")]
+            )
+        }
     leaves: PacketDisturbance = {**how, "direction": "from-node"}
     tables = {
-        "inet": _filter(
-            place, leaves, seconds, _past_handshakes("hit"), f"meta priority set {shaper.number};"
+        "inet": _filter_table(
+            place, leaves, seconds, _non_handshake_rules("hit"), f"meta priority set {shaper.number};"
         )
     }
-    return tables | {"netdev": _forward(place, how, seconds, shaper)}
+    return tables | {"netdev": _ingress_shaping_table(place, how, seconds, shaper)}
 
 
 def connection_rules(
@@ -74,12 +78,15 @@ def connection_rules(
     users: Sequence[int] = (),
     passing: Sequence[str] | None = None,
 ) -> dict[str, str]:
-    """As `rules`, for `fixed` and the TCP connections that `peer_connections` lists.
+    """Returns an nftables table that blocks the `fixed` flows and the TCP connections that an actor lists.
+
+    New connections to `place.ports` go to its queue, and so do all that the `users` open. With `passing`, the `fixed`
+    flows spare these addresses, and the TCP connections within this host.
 
     New connections to `place.ports` go to its queue, and so do all that the `users` open.
     With `passing`, the `fixed` flows spare these addresses, and the TCP connections within this host.
     """
-    lines, picked = [nft.lease(seconds)], _spared(place)
+    lines, picked = [nft.lease(seconds)], _exemption_rules(place)
     for version, word in ((4, "ip"), (6, "ip6")):
         end = f"ipv{version}_addr . inet_service"
         lines.append(f" set blocked{version} {{ type {end} . {end}; }}")
@@ -90,15 +97,15 @@ def connection_rules(
         picked += [
             f"{'ip' if _version(a) == 4 else 'ip6'} {end}addr {a} return;" for a in passing for end in "sd"
         ]
-    picked += [f"{nft.LEASED} {_matching(flow)} goto hurt;" for flow in fixed]
-    watched = [f"tcp dport {_listed(place.ports)}"] if place.ports else []
+    picked += [f"{nft.LEASED} {_flow_match(flow)} goto hurt;" for flow in fixed]
+    watched = [f"tcp dport {_set_literal(place.ports)}"] if place.ports else []
     watched += [f"meta skuid {user}" for user in users]
     queued = [f"{nft.LEASED} tcp flags & (syn | ack) == syn {match} goto {CHAIN};" for match in watched]
-    opens = " ".join([*_spared(place), *queued])
+    opens = " ".join([*_exemption_rules(place), *queued])
     lines += [
         f" chain {CHAIN} {{ }}",
         f" chain hit {{ {_COUNT} {_ANSWERS[how.get('answer', 'silence')]} }}",
-        f" chain hurt {{ {_choice(how)} }}",
+        f" chain hurt {{ {_hit_rules(how)} }}",
         f" chain listed {{ {' '.join(picked)} }}",
         f" chain opens {{ type filter hook output priority -301; {opens} }}",
         ' chain leaves { type filter hook output priority -300; oifname != "lo" goto listed; }',
@@ -107,7 +114,7 @@ def connection_rules(
     return {"inet": "\n".join(lines)}
 
 
-def _matching(flow: Flow) -> str:
+def _flow_match(flow: Flow) -> str:
     matches = []
     for end, (address, port) in (("s", flow.source), ("d", flow.destination)):
         if address:
@@ -126,37 +133,46 @@ def queue_rules(place: Place, between: str, direction: str, rank: int, peer_port
     from engine.proxy.packet_queues import held
 
     picks_place = not (peer_ports and between == "peers")
-    to_node = _picked(place, between, "s") * (picks_place and direction != "from-node")
-    from_node = _picked(place, between, "d") * (picks_place and direction != "to-node")
-    of_peers = [f"{nft.LEASED} tcp {end}port {_listed(peer_ports)} goto hurt;" for end in "sd" if peer_ports]
+    to_node = _selection_rules(place, between, "s") * (picks_place and direction != "from-node")
+    from_node = _selection_rules(place, between, "d") * (picks_place and direction != "to-node")
+    of_peers = [
+        f"{nft.LEASED} tcp {end}port {_set_literal(peer_ports)} goto hurt;" for end in "sd" if peer_ports
+    ]
     arriving, leaving = to_node, from_node
     if place.shared:  # both ends of a connection may be here
-        arriving = leaving = [*_spared(place), *to_node, *from_node, *of_peers]
+        arriving = leaving = [*_exemption_rules(place), *to_node, *from_node, *of_peers]
     else:  # both directions leave and arrive on the loopback device
         ends = {"to-node": "d", "from-node": "s"}.get(direction, "ds")
-        arriving = [*_forwarded(place, "iifname", ends), *arriving]
-        leaving = [*_forwarded(place, "oifname", ends), *leaving]
+        arriving = [*_loopback_client_rules(place, "iifname", ends), *arriving]
+        leaving = [*_loopback_client_rules(place, "oifname", ends), *leaving]
     lines = [
         nft.lease(in_container.LEASE),
-        *_sets(place.peers),
+        *_peer_sets(place.peers),
         f" chain {CHAIN} {{ }}",
-        f" chain hurt {{ {_past_handshakes(CHAIN)} }}",
+        f" chain hurt {{ {_non_handshake_rules(CHAIN)} }}",
         f" chain sent {{ {' '.join(leaving)} }}",
         " chain arrives { type filter hook input priority 200;",
         f"  {held.WAS_SHORT} return; {' '.join(arriving)}",
         " }",
-        *held.leaving(rank, [held.SKIP_LONG, "goto sent"]),
+        *held.output_chains(rank, [held.SKIP_LONG, "goto sent"]),
     ]
     return "\n".join(lines)
 
 
-def _forward(place: Place, how: PacketDisturbance, seconds: float, shaper: Shaper) -> str:
-    lines = [nft.lease(seconds), *_sets(place.peers), f' chain hit {{ {_COUNT} fwd to "{shaper.device}"; }}']
-    lines.append(f" chain hurt {{ {_past_handshakes('hit')} }}")
+def _ingress_shaping_table(place: Place, how: PacketDisturbance, seconds: float, shaper: Shaper) -> str:
+    """Returns an nftables table that forwards arriving packets to the device that shapes them."""
+    lines = [
+        nft.lease(seconds),
+        *_peer_sets(place.peers),
+        f' chain hit {{ {_COUNT} fwd to "{shaper.device}"; }}',
+    ]
+    lines.append(f" chain hurt {{ {_non_handshake_rules('hit')} }}")
     for i, device in enumerate(shaper.devices):
         lines.append(f' chain arrives{i} {{ type filter hook ingress device "{device}" priority -300;')
         lines += [
-            f"  {rule}" for rule in _picked(place, how.get("between", "peers"), "s") if '"lo"' not in rule
+            f"  {rule}"
+            for rule in _selection_rules(place, how.get("between", "peers"), "s")
+            if '"lo"' not in rule
         ]
         lines.append(" }")
     return (
@@ -166,21 +182,26 @@ def _forward(place: Place, how: PacketDisturbance, seconds: float, shaper: Shape
     )
 
 
-def _filter(place: Place, how: PacketDisturbance, seconds: float, choice: str, verdict: str) -> str:
+def _filter_table(place: Place, how: PacketDisturbance, seconds: float, choice: str, verdict: str) -> str:
+    """Returns an nftables table that applies `verdict` to the selected packets which `choice` picks."""
     ways = [("arrives", "input", "s"), ("leaves", "output", "d")]
     if how.get("direction", "both") != "both":
         ways = ways[:1] if how["direction"] == "to-node" else ways[1:]
-    lines = [nft.lease(seconds), *_sets(place.peers)]
+    lines = [nft.lease(seconds), *_peer_sets(place.peers)]
     lines += [f" chain hit {{ {_COUNT} {verdict} }}", f" chain hurt {{ {choice} }}"]
     for name, hook, end in ways:
         lines.append(f" chain {name} {{ type filter hook {hook} priority -300;")
-        lines += _forwarded(place, "iifname", "d") if end == "s" else _forwarded(place, "oifname", "s")
-        lines += [f"  {rule}" for rule in _picked(place, how.get("between", "peers"), end)]
+        lines += (
+            _loopback_client_rules(place, "iifname", "d")
+            if end == "s"
+            else _loopback_client_rules(place, "oifname", "s")
+        )
+        lines += [f"  {rule}" for rule in _selection_rules(place, how.get("between", "peers"), end)]
         lines.append(" }")
     return "\n".join(lines)
 
 
-_TOLD = (  # by an answer, which would be cut too
+_PASS_REJECTIONS = (  # by an answer, which would be cut too
     "tcp flags & rst == rst return; icmp type destination-unreachable return; "
     "icmpv6 type destination-unreachable return;"
 )
@@ -194,44 +215,44 @@ _ANSWERS = {
 _COUNT = "meta nfproto ipv4 counter; ip6 daddr != ff02::/16 counter;"
 
 
-def _choice(how: PacketDisturbance) -> str:
-    """The rules that send a packet on to the chain `hit`."""
+def _hit_rules(how: PacketDisturbance) -> str:
+    """Returns the nftables rules that pick which packets are hit: all for a cut, a random share for loss."""
     if how.get("cut"):
-        return "goto hit;" if how.get("answer", "silence") == "silence" else f"{_TOLD} goto hit;"
+        return "goto hit;" if how.get("answer", "silence") == "silence" else f"{_PASS_REJECTIONS} goto hit;"
     # Every kernel with nftables has `meta random`. That of Docker Desktop lacks `numgen`.
     return "goto hit;" if how["loss"] >= 1 else f"meta random < {int(how['loss'] * RANDOM)} goto hit;"
 
 
-def _past_handshakes(chain: str) -> str:
+def _non_handshake_rules(chain: str) -> str:
     """The rules that send on all TCP and UDP packets but those that open a connection."""
     return f"tcp flags & syn == 0 goto {chain}; meta l4proto udp goto {chain};"
 
 
-def _forwarded(place: Place, device: str, ends: str) -> list[str]:
+def _loopback_client_rules(place: Place, device: str, ends: str) -> list[str]:
     """Rules for the clients on the loopback device. `ends` has d for packets to the node, and s for those from it."""
-    matches = (match for end in ends for match in _at(place.forwarded, end) if match)
+    matches = (match for end in ends for match in _port_matches(place.forwarded, end) if match)
     return [f'{device} "lo" {nft.LEASED} {match}goto hurt;' for match in matches]
 
 
-def _picked(place: Place, between: str, end: str) -> list[str]:
-    """Rules that send what is meant to the chain `hurt`; `end` is at which end the others are: s or d."""
+def _selection_rules(place: Place, between: str, end: str) -> list[str]:
+    """Returns nftables rules that send the selected packets to `hurt`. `end` (s or d) is the other party's."""
     here = "d" if end == "s" else "s"
     lines = [] if place.shared else [f'{"iifname" if end == "s" else "oifname"} "lo" return;']
-    lines += _spared(place)
+    lines += _exemption_rules(place)
     for version in (4, 6):
         word = "ip" if version == 4 else "ip6"
-        owned = _listed([a for a in place.own if _version(a) == version])
+        owned = _set_literal([a for a in place.own if _version(a) == version])
         if place.shared and not owned:
             continue
         own = f"{word} {here}addr {owned} " if place.shared else ""
         peers = f"{word} {end}addr @peers{version} "
         others = {"peers": peers, "clients": f"{word} {end}addr != @peers{version} "}.get(between, "")
-        ways = [own + others + match for match in _at(place.ports, here)]
+        ways = [own + others + match for match in _port_matches(place.ports, here)]
         if place.ports and between != "clients":  # what it opens to its peers itself
-            ways += [own + peers + match for match in _at(place.theirs, end) if match]
+            ways += [own + peers + match for match in _port_matches(place.theirs, end) if match]
         lines += [f"meta nfproto ipv{version} {nft.LEASED} {match}goto hurt;" for match in ways]
     if place.coordinators:  # also over an IP version at which the node itself has no address
-        lines.append(f"{nft.LEASED} tcp {end}port {_listed(place.coordinators)} goto hurt;")
+        lines.append(f"{nft.LEASED} tcp {end}port {_set_literal(place.coordinators)} goto hurt;")
     if place.reserved:
         port, caller = place.reserved
         word = "ip" if _version(caller) == 4 else "ip6"
@@ -240,15 +261,15 @@ def _picked(place: Place, between: str, end: str) -> list[str]:
     return lines
 
 
-def _at(ports: Sequence[int], end: str) -> list[str]:
-    """Matches of these ports at one end; of any packet where there are none."""
-    listed = _listed(ports)
+def _port_matches(ports: Sequence[int], end: str) -> list[str]:
+    """Returns nftables matches for these source (s) or destination (d) ports, or for any packet if none."""
+    listed = _set_literal(ports)
     return [f"tcp {end}port {listed} ", f"udp {end}port {listed} "] if listed else [""]
 
 
-def _spared(place: Place) -> list[str]:
-    """What keeps the host and the board alive passes before anything is cut."""
-    spared = _listed(place.spared)
+def _exemption_rules(place: Place) -> list[str]:
+    """Returns nftables rules that let through the traffic on which this host and chaosboard depend."""
+    spared = _set_literal(place.spared)
     lines = [f"tcp dport {spared} return;", f"tcp sport {spared} return;"] if spared else []
     for address, port in place.endpoints:
         word = "ip" if _version(address) == 4 else "ip6"
@@ -259,7 +280,7 @@ def _spared(place: Place) -> list[str]:
     return lines
 
 
-def _sets(peers: Sequence[str]) -> list[str]:
+def _peer_sets(peers: Sequence[str]) -> list[str]:
     lines = []
     for version in (4, 6):
         addresses = ", ".join(a for a in peers if _version(a) == version)
@@ -272,5 +293,5 @@ def _version(address: str) -> int:
     return ipaddress.ip_address(address).version
 
 
-def _listed(items: Sequence[Any]) -> str:
+def _set_literal(items: Sequence[Any]) -> str:
     return f"{{ {', '.join(map(str, items))} }}" if items else ""

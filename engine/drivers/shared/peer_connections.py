@@ -41,18 +41,18 @@ MAX_BATCH = 64  # packets to read in a row
 Listener = tuple[str, int]
 
 
-def member(node: Node, pids: list[int], addresses: Sequence[str]) -> Json:
+def describe_member(node: Node, pids: list[int], addresses: Sequence[str]) -> Json:
     """Returns what the actor needs to know of a node. One that is down has no `pids`."""
     own_ports = {node.port, node.own_endpoint[1]}
     listeners = {(address, port) for address in addresses for port in own_ports}
     return {
         "name": node.name,
-        "listeners": sorted({*listeners, *_bound([*pids, *managers_of(pids)], ports.TCP, LOCAL)}),
-        "datagrams": sorted(_bound(pids, ports.UDP, "")),
+        "listeners": sorted({*listeners, *_bound_endpoints([*pids, *managers_of(pids)], ports.TCP, LOCAL)}),
+        "datagrams": sorted(_bound_endpoints(pids, ports.UDP, "")),
     }
 
 
-def _bound(pids: list[int], tables: dict[str, str], wildcard: str) -> Iterator[Listener]:
+def _bound_endpoints(pids: list[int], tables: dict[str, str], wildcard: str) -> Iterator[Listener]:
     for endpoint in ports.held_by(pids, ports.endpoints(pids[0], tables)) if pids else ():
         host, port = split_address(listening.address_of(endpoint.replace("udp", "tcp")))
         is_wildcard = not endpoint.split()[1].partition(":")[0].strip("0")
@@ -60,7 +60,7 @@ def _bound(pids: list[int], tables: dict[str, str], wildcard: str) -> Iterator[L
 
 
 def fixed_flows(captured: Captured, how: PacketDisturbance, served: Sequence[Listener]) -> list[Flow]:
-    """What needs no actor: gossip between the UDP ports of the nodes, and calls of electors on other hosts.
+    """Returns the flows that static rules can block: the nodes' UDP gossip, and calls of remote electors.
 
     The listeners `served` are blocked for every caller.
     """
@@ -117,7 +117,7 @@ class _Route:
         hosts = [str(address)] + [LOCAL] * (address.is_loopback or ends.source == ends.destination)
         return any((host, ends.destination_port) in self.listeners for host in hosts)
 
-    def blocked(self, ends: Ends) -> Iterator[Ends]:
+    def blocked_directions(self, ends: Ends) -> Iterator[Ends]:
         if self._direction in ("both", self._requests):
             yield ends
         if self._direction != self._requests:
@@ -171,10 +171,12 @@ class _RouteIn(_Route):
         self.followed += map(FollowedNode, captured["enclosure"]["followed"])
 
     def owned(self, inodes: Collection[int]) -> set[int]:
+        """Returns the sockets among these that no node inside the enclosure owns."""
         return {*inodes} - self._caller([pid for node in self.followed for pid in node.pids]).owned(inodes)
 
 
 def _routes(captured: Captured, how: PacketDisturbance) -> list[_Route]:
+    """Returns the sets of connections that the fault affects, one for each caller."""
     own, *peers = captured["members"]
     name, direction = own["name"], how.get("direction", "both")
     node = FollowedNode(captured["followed"][name])
@@ -185,13 +187,21 @@ def _routes(captured: Captured, how: PacketDisturbance) -> list[_Route]:
         if "pid" in elector:
             openers[f"the elector at {elector['name']}"] = followed_node.capture(None, [elector["pid"]])
 
-    def meant(members: Sequence[Json]) -> set[Listener]:
+    def affected_listeners(members: Sequence[Json]) -> set[Listener]:
         listeners = (listener for member in members for listener in member["listeners"])
         return {(host, port) for host, port in listeners if port in how.get("ports", [port])}
 
-    routes = [_Route(node, meant(peers), "from-node", direction, f"{name} still reached another node")]
+    routes = [
+        _Route(node, affected_listeners(peers), "from-node", direction, f"{name} still reached another node")
+    ]
     routes += [
-        _Route(FollowedNode(opener), meant([own]), "to-node", direction, f"{who} still reached {name}")
+        _Route(
+            FollowedNode(opener),
+            affected_listeners([own]),
+            "to-node",
+            direction,
+            f"{who} still reached {name}",
+        )
         for who, opener in openers.items()
     ]
     routes = [route for route in routes if route.listeners]
@@ -215,11 +225,13 @@ class Traffic:
 
     def __init__(self, captured: Captured, place: Place, direction: str) -> None:
         self._between, self._direction = captured["between"], direction
-        self._served = {(segments.packed(address), port) for address in place.own for port in place.ports}
+        self._served = {
+            (segments.pack_address(address), port) for address in place.own for port in place.ports
+        }
         self._routes = _routes(captured, {"direction": direction})
         self._opener = lru_cache(MAX_KNOWN)(self._find_opener)
         self.peer_ports = [] if self._between == "clients" else watched_ports(captured, {})
-        _follow(self._routes)
+        _start_following_nodes(self._routes)
 
     @cached_property
     def _sockets(self) -> Sockets:
@@ -229,7 +241,7 @@ class Traffic:
     def includes(self, ends: Ends) -> bool:
         for opened in (ends, ends.reversed()):
             if (socket := self._sockets.find(opened)) and (route := self._opener(opened, socket.inode)):
-                return self._between != "clients" and ends in route.blocked(opened)
+                return self._between != "clients" and ends in route.blocked_directions(opened)
         is_request = ends[2:] in self._served and self._direction != "from-node"
         is_response = ends[:2] in self._served and self._direction != "to-node"
         return self._between != "peers" and (is_request or is_response)
@@ -251,29 +263,29 @@ class _Blocklist:
         self.leak = ""
 
     def add_open(self, watched: Collection[int], *, is_first: bool = False) -> None:
-        """After the first time, an established connection that is not listed has passed the queue unrecognized."""
+        """Blocks the open connections between the nodes. After the first call, an unlisted one is a leak."""
         sockets = dict(self._sockets.open_to(watched))
         routes = [route for route in self._routes if is_first or route.is_rescanned]
-        for ends, route in _between_nodes(routes, {s.inode: ends for ends, s in sockets.items()}):
-            if unlisted := {*route.blocked(ends)} - self._listed:
+        for ends, route in _match_routes(routes, {s.inode: ends for ends, s in sockets.items()}):
+            if unlisted := {*route.blocked_directions(ends)} - self._listed:
                 self._change("add", unlisted)
                 if not is_first and sockets[ends].state != SYN_SENT:
                     self.leak = route.leak
 
     def add_new(self, ends: Ends) -> None:
-        """A client may get the port of a blocked connection that has ended, which then leaves the list."""
+        """Blocks a new connection between nodes. Unblocks a client that reuses a blocked connection's port."""
         socket = self._sockets.find(ends)
         blocked: set[Ends] = set()
         self._opening.pop(ends, None)
-        for _, route in _between_nodes(self._routes, {socket.inode: ends} if socket else {}):
-            blocked.update(route.blocked(ends))
+        for _, route in _match_routes(self._routes, {socket.inode: ends} if socket else {}):
+            blocked.update(route.blocked_directions(ends))
             if not self._sockets.find(ends.reversed()):  # else an earlier connection has left a socket there
                 self._opening[ends] = route
         self._change("add", blocked - self._listed)
         self._change("delete", ({ends, ends.reversed()} & self._listed) - blocked)
 
     def verify(self) -> None:
-        """A connection that has opened and closed since the last call leaves a socket in TIME_WAIT at one end."""
+        """Notes a leak if a blocked connection has completed its handshake, even if it has closed since."""
         for ends, route in list(self._opening.items()):
             own, far = self._sockets.find(ends), self._sockets.find(ends.reversed())
             if (own and own.state != SYN_SENT) or (far and far.state == TIME_WAIT):
@@ -289,7 +301,7 @@ class _Blocklist:
             self._listed ^= changed
 
 
-def _between_nodes(routes: Sequence[_Route], inodes: dict[int, Ends]) -> Iterator[tuple[Ends, _Route]]:
+def _match_routes(routes: Sequence[_Route], inodes: dict[int, Ends]) -> Iterator[tuple[Ends, _Route]]:
     for route in routes:
         if candidates := [inode for inode, ends in inodes.items() if inode and route.leads_to(ends)]:
             yield from ((inodes[inode], route) for inode in route.owned(candidates))
@@ -306,7 +318,7 @@ def block(
     """Keeps the table of `mark` in the network namespace at `place` up to date while `alive()`."""
     routes, watchdog = _routes(captured, how), Watchdog()
     watched = ALL_PORTS if queued_users(captured) else watched_ports(captured, how)
-    _follow(routes)
+    _start_following_nodes(routes)
     enter_network(place)
     queue, blocklist = packet_queue.Queue(), _Blocklist(mark, routes)
     queue.attach(mark)
@@ -327,24 +339,24 @@ def block(
 
 
 def effect(mark: str) -> Effect:
-    """Reads only parts of the table, since libxtables may print a warning when it lists the rule of a queue."""
+    """Returns a partition's effect from its counters. It avoids listing the queue's rule, which may warn."""
     if not nft.marks().get(mark):
         return Effect(False, interrupted=True)
     table = nft.table_of(mark)
-    holds = nft.is_live(nft.order(f"list set inet {table} live")) and bool(actor.left(mark))
+    holds = nft.is_live(nft.order(f"list set inet {table} live")) and bool(actor.describe_processes(mark))
     if leak := actor_notes.read(mark).get("leak"):
         return Effect(holds, leak, enough=False, leaked=True)
-    return Effect.counted(holds, nft.counted(nft.order(f"list chain inet {table} hit")), "packet")
+    return Effect.counted(holds, nft.packet_count(nft.order(f"list chain inet {table} hit")), "packet")
 
 
 def detach(mark: str) -> None:
-    """Lets new connections pass the queue by, so that none is lost with the actor."""
+    """Makes new connections bypass the packet queue, so that none is lost when the actor ends."""
     if nft.marks().get(mark):
         with suppress(EngineError):  # the table has no queue, or is gone
             nft.order(f"flush chain inet {nft.table_of(mark)} {packet_queue.CHAIN}")
 
 
-def _follow(routes: Sequence[_Route]) -> None:
+def _start_following_nodes(routes: Sequence[_Route]) -> None:
     openers = {node for route in routes for node in route.followed}
     for opener in openers:
         opener.search()
@@ -352,7 +364,7 @@ def _follow(routes: Sequence[_Route]) -> None:
 
 
 def _follow_restarts(openers: Collection[FollowedNode]) -> None:
-    """Runs in a thread, since a driver may take its time and clients wait in the queue."""
+    """Keeps searching for the nodes' processes. It has its own thread, since clients wait in the queue."""
     while True:
         time.sleep(INTERVAL)  # no event tells of a restart
         for opener in openers:

@@ -23,7 +23,7 @@ SLOWDOWN = 8  # times as long as its last start, which a program may take on a b
 
 
 def patience(file: Path, process: Identity) -> float:
-    """The seconds for which the file is left to the successor of `process`; 0 for the file of a launcher."""
+    """Returns the seconds that a restarted program gets to write its pid file, or 0 if a launcher does."""
     if file.is_relative_to(state.root() / "labs"):  # chaosboard is the launcher
         return 0.0
     try:
@@ -40,9 +40,9 @@ def patience(file: Path, process: Identity) -> float:
 
 
 def settle(file: Path, seconds: float) -> bool:
-    """Writes the file once the starting process is `seconds` old and has not done so. False until then."""
-    process = starting.living(file)
-    if process and not _names_living(file):
+    """Writes the pid file if the new process has not done so within `seconds`. Returns False until then."""
+    process = starting.noted_if_running(file)
+    if process and not _names_running_process(file):
         if time.time() - _started_at(process) < seconds:
             return False
         try:
@@ -55,13 +55,13 @@ def settle(file: Path, seconds: float) -> bool:
 
 
 def remove_stale(file: Path) -> None:
-    """Some programs don't start while their pid file exists. A file with more than a pid is left to its program."""
+    """Deletes a file that holds only a dead pid, since some programs won't start while it exists."""
     with suppress(OSError, ValueError):
-        if len(file.read_text().split()) == 1 and not _names_living(file):
+        if len(file.read_text().split()) == 1 and not _names_running_process(file):
             file.unlink()
 
 
-def _names_living(file: Path) -> bool:
+def _names_running_process(file: Path) -> bool:
     try:
         return psutil.Process(int(file.read_text().split()[0])).status() != psutil.STATUS_ZOMBIE
     except (OSError, ValueError, IndexError, psutil.NoSuchProcess):
@@ -69,5 +69,5 @@ def _names_living(file: Path) -> bool:
 
 
 def _started_at(process: Identity) -> float:
-    """In epoch seconds."""
+    """Returns the process's start time in epoch seconds."""
     return time.time() - (processes.ticks() - process["started"]) / processes.TICKS_PER_SECOND

@@ -29,7 +29,7 @@ def not_running(detail: str = "") -> str:
 
 
 def why_not_working(process: processes.Identity) -> str:
-    """`not running` or `paused`; "" for a process that runs."""
+    """Returns `not running` or `paused`, or "" if the process runs."""
     word = processes.status(process)
     if word == "gone":
         return not_running()

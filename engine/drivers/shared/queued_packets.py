@@ -42,6 +42,7 @@ class QueuedPackets(Driver):
         return of_host or super().error_for(node, capability)
 
     def queue_packets(self, captured: Captured, how: LinkDisturbance, alive: Callable[[], bool]) -> None:
+        """Applies the fault to the node's packets in a netfilter queue while `alive()`. Runs in the actor."""
         from engine.proxy.packet_queues import delayed  # only Linux can import it
 
         if not (entry := networks.path(captured["namespace"])):
@@ -79,10 +80,11 @@ class QueuedPackets(Driver):
         return replace(effect, holds=False) if has_ended else effect
 
     def unqueue(self, captured: Captured, mark: str) -> None:
+        """Releases the held packets, ends the actor, and removes its firewall rules."""
         from engine.proxy import in_container
 
         with suppress(psutil.Error):
-            for process in actor.running(mark):
+            for process in actor.find_processes(mark):
                 process.resume()  # a stopped one would not answer
         with suppress(EngineError):  # `unqueued` tells what is left
             in_container.call(mark, {"do": "clear", "mark": mark})  # passes on what is held
@@ -92,7 +94,8 @@ class QueuedPackets(Driver):
             networks.inside(entry, lambda: nft.drop(mark))
 
     def unqueued(self, captured: Captured, mark: str) -> ReadBack:
-        entry, left = networks.path(captured["namespace"]), actor.left(mark)
+        """Verifies that the packet queue's process and firewall rules are gone."""
+        entry, left = networks.path(captured["namespace"]), actor.describe_processes(mark)
         if entry and mark in networks.inside(entry, nft.marks):
             left.append(f"the table {nft.table_of(mark)}")
         if left:
@@ -100,7 +103,7 @@ class QueuedPackets(Driver):
         return ReadBack(True, "the packet queue and its rules are removed")
 
 
-def resolved(node: Node) -> list[str]:
+def resolve_node_ips(node: Node) -> list[str]:
     if node.portless:
         return []
     host, _ = split_address(node.upstream or node.address)

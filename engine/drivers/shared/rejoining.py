@@ -24,7 +24,7 @@ class Rejoin(ABC):
     def capture(
         self, node: Node, peers: Sequence[Node], launch: Launch | None, settings: list[str]
     ) -> Captured:
-        """May return a changed `launch` under "how". `settings` are those of the next start. Raises Refused."""
+        """Records what the node needs to rejoin, with any changed `launch` under "how". Raises Refused."""
 
     @abstractmethod
     def command(self, captured: Captured, argv: list[str]) -> list[str]:
@@ -41,24 +41,24 @@ class Rejoin(ABC):
 
 
 def rejoin_of(kind: str) -> Rejoin | None:
-    name = kinds.of(kind).rejoin
+    name = kinds.facts_of(kind).rejoin
     return pkgutil.resolve_name(name)() if name else None
 
 
 def capture(node: Node, peers: Sequence[Node], launch: Launch) -> Captured:
-    """For a node whose command chaosboard may change. Raises Refused."""
-    if not (pattern := kinds.of(node.kind).bootstrap):
+    """Records a start command without the bootstrap option, so that the node rejoins. Raises Refused."""
+    if not (pattern := kinds.facts_of(node.kind).bootstrap):
         return {}
-    launch = start_settings.without(pattern, launch)
-    settings = start_settings.of_launch(launch)
+    launch = start_settings.remove_matches(pattern, launch)
+    settings = start_settings.launch_settings(launch)
     _refuse_bootstrap(node, peers, settings, "configuration")
     rejoin = rejoin_of(node.kind)
     return {"how": launch, **(rejoin.capture(node, peers, launch, settings) if rejoin else {})}
 
 
 def check(node: Node, peers: Sequence[Node], starter: str, read: Callable[[], list[str]]) -> None:
-    """For a node that `starter` starts, such as its unit, with the settings that `read` returns. Raises Refused."""
-    if peers and kinds.of(node.kind).bootstrap:
+    """Raises Refused if the settings with which `starter`, such as a unit, starts the node prevent a rejoin."""
+    if peers and kinds.facts_of(node.kind).bootstrap:
         settings = read()
         _refuse_bootstrap(node, peers, settings, starter)
         if rejoin := rejoin_of(node.kind):
@@ -66,14 +66,14 @@ def check(node: Node, peers: Sequence[Node], starter: str, read: Callable[[], li
 
 
 def _refuse_bootstrap(node: Node, peers: Sequence[Node], settings: list[str], place: str) -> None:
-    if peers and (found := start_settings.matching(kinds.of(node.kind).bootstrap, settings)):
+    if peers and (found := start_settings.find_matches(kinds.facts_of(node.kind).bootstrap, settings)):
         raise Refused(
             f"{node.name} would start a second cluster: its {place} has `{found[0]}`.",
             "Remove that setting. It is only needed the first time the cluster starts.",
         )
 
 
-def command(captured: Captured, argv: list[str]) -> list[str]:
+def rejoin_command(captured: Captured, argv: list[str]) -> list[str]:
     rejoin = rejoin_of(captured.get("kind", ""))
     return rejoin.command(captured, argv) if rejoin else argv
 

@@ -34,7 +34,9 @@ class RestartableProcess(FoundProcess):
 
     def prepare_signal(self, captured: Captured, signal: str) -> None:
         supervisor = (
-            managers.of(captured) or captured["unit"][1] or successors.supervisor_of(captured["place"])
+            managers.from_captured(captured)
+            or captured["unit"][1]
+            or successors.supervisor_of(captured["place"])
         )
         captured["supervised"] = bool(supervisor)
 
@@ -43,7 +45,7 @@ class RestartableProcess(FoundProcess):
 
         Raises Refused for one that could not be started again where it was; then nothing is done.
         """
-        self._refuse_lonely(captured)
+        self._check_namespace_survives(captured)
         captured["killed"] = processes.ticks()
         captured.pop("start_tried", None)
         for process in captured["family"]:
@@ -53,16 +55,18 @@ class RestartableProcess(FoundProcess):
             processes.KILL_TIMEOUT if signal == "KILL" else processes.SIGNAL_TIMEOUT,
         )
 
-    def _refuse_lonely(self, captured: Captured) -> None:
+    def _check_namespace_survives(self, captured: Captured) -> None:
         """Raises Refused where the node's network namespace would vanish with its last process."""
-        networks.refuse_lonely(captured.get("network", 0), [process["pid"] for process in captured["family"]])
+        networks.refuse_last_in_namespace(
+            captured.get("network", 0), [process["pid"] for process in captured["family"]]
+        )
 
     def stop(self, captured: Captured, grace: float) -> None:
-        self._refuse_lonely(captured)
-        if (manager := managers.of(captured)) and manager.stop():
+        self._check_namespace_survives(captured)
+        if (manager := managers.from_captured(captured)) and manager.stop():
             captured["killed"] = processes.ticks()
             return
-        with shutdowns.noted(captured["family"][0]):
+        with shutdowns.record_shutdown(captured["family"][0]):
             self._shut_down(captured, grace)
 
     def _shut_down(self, captured: Captured, grace: float) -> None:
@@ -81,12 +85,12 @@ class RestartableProcess(FoundProcess):
         Idempotent; a killed process that still ends does not count.
         """
         self.finish_shutdown(captured)
-        if manager := managers.of(captured):
+        if manager := managers.from_captured(captured):
             captured["asked"] = manager.start(captured) or captured.get("asked", False)
             return
         began = time.monotonic()
-        while not self._runs(node, captured):
-            if captured.get("unit", ("", ""))[1] or not self._awaited(captured):
+        while not self._current_pid(node, captured):
+            if captured.get("unit", ("", ""))[1] or not self._may_supervisor_restart(captured):
                 return self._start_unaided(captured, time.monotonic() - began)
             time.sleep(SUPERVISOR_POLL_INTERVAL)  # the supervisor does not announce the new process
         dependents.start(captured.get("dependents"))
@@ -94,24 +98,24 @@ class RestartableProcess(FoundProcess):
     def finish_shutdown(self, captured: Captured) -> None:
         """Ends a process whose shutdown has begun, also if the run that began it is dead."""
         main = captured["family"][0]
-        with shutdowns.taken_over(main) as begun:
+        with shutdowns.take_over_shutdown(main) as begun:
             if begun and status(main) != "gone":
                 self._shut_down(captured, MAX_GRACE)
-        wait_until(lambda: not processes.dying(main), processes.KILL_TIMEOUT)
+        wait_until(lambda: not processes.is_dying(main), processes.KILL_TIMEOUT)
 
     def current(self, node: Node, captured: Captured) -> int:
         """Returns the pid of the captured process or of its successor, which may still be starting; or 0."""
-        return self._runs(node, captured)
+        return self._current_pid(node, captured)
 
     def _start_unaided(self, captured: Captured, waited: float) -> None:
         """Starts a node that no supervisor has started in `waited` seconds."""
         how: respawn.Launch | None = captured["how"]
         unit = captured.get("unit", ("", ""))[1]
         try:
-            argv = former_leaders.command(
+            argv = former_leaders.safe_start_command(
                 captured, how["argv"] if how and not (unit or self.restart_command) else None
             )
-            argv = argv and rejoining.command(captured, argv)
+            argv = argv and rejoining.rejoin_command(captured, argv)
         except Refused as refused:
             captured["left_down"] = str(refused)
             return
@@ -134,19 +138,19 @@ class RestartableProcess(FoundProcess):
         captured["restarted_at"] = began
 
     def _clear_pid_file(self, captured: Captured) -> None:
-        """After a start that failed, the pid file may have been in the way: the next one begins without it."""
+        """Removes a stale pid file if an earlier start has failed, since the file may have blocked it."""
         if self.pid_file and (captured.get("start_tried") or captured.get("stay_up")):
-            pid_files.remove_stale(self._file())
+            pid_files.remove_stale(self._pid_file_path())
             captured["pid_file_patience"] = captured.get("pid_file_patience") or pid_files.MIN_PATIENCE
         captured["start_tried"] = True
 
     def _has_pid_file(self, captured: Captured) -> bool:
-        """False while a new process may still write its pid file. One that serves is past its check of the file."""
+        """Returns False while a new process may still write its pid file, and then writes it if needed."""
         if not (patience := captured.get("pid_file_patience")):
             return True
-        new = starting.living(self._file())
+        new = starting.noted_if_running(self._pid_file_path())
         serves = new and successors.listens(captured["place"], new["pid"])
-        return pid_files.settle(self._file(), successors.SETTLED if serves else patience)
+        return pid_files.settle(self._pid_file_path(), successors.SETTLED if serves else patience)
 
     def _start_unit(self, captured: Captured) -> None:
         """Has systemd start its unit: a process that we started would not belong to it."""
@@ -154,20 +158,21 @@ class RestartableProcess(FoundProcess):
         dependents.start(captured.get("dependents"))
         systemctl.start(user, unit)
         with contextlib.suppress(Unreachable):
-            self._note(captured, identity(int(systemctl.show(user, unit)["MainPID"])))
+            self._record_replacement(captured, identity(int(systemctl.show(user, unit)["MainPID"])))
 
-    def _awaited(self, captured: Captured) -> bool:
-        """Whether a supervisor may still be about to start the node again."""
+    def _may_supervisor_restart(self, captured: Captured) -> bool:
         main, place = captured["family"][0], captured.get("place")
         if place is None or status(main) != "gone":
             return False
         since = captured.get("released") or captured.get("killed") or place["since"]
-        return successors.awaited(place, main, since)
+        return successors.is_too_early_to_start(place, main, since)
 
     def start_in(
         self, node: Node, captured: Captured, environ: Mapping[str, str | None], before: Sequence[str]
     ) -> None:
-        """As `start`, with variables of its environment changed (None: taken away), after `before`.
+        """Starts the node with changed variables (None removes one), behind the command prefix `before`.
+
+        The prefix runs with the rights of chaosboard, which are dropped after it.
 
         What comes before runs with the rights of chaosboard, which are dropped after it.
         """
@@ -176,8 +181,8 @@ class RestartableProcess(FoundProcess):
             raise Refused(
                 f"{node.name} is started by another program, so chaosboard can't change its environment."
             )
-        argv = former_leaders.command(captured, None if self.restart_command else how["argv"])
-        how = {**how, "argv": rejoining.command(captured, argv or how["argv"])}
+        argv = former_leaders.safe_start_command(captured, None if self.restart_command else how["argv"])
+        how = {**how, "argv": rejoining.rejoin_command(captured, argv or how["argv"])}
         changed = {**how["environ"], **environ}
         kept = {key: value for key, value in changed.items() if value is not None}
         if not before:
@@ -192,82 +197,88 @@ class RestartableProcess(FoundProcess):
         self._start(captured, {**how, "argv": argv, "environ": kept, "program": "", "uid": None})
 
     def _start(self, captured: Captured, how: respawn.Launch) -> Identity:
-        place = networks.way_back(captured.get("network", 0), captured.get("network_cookie", 0))
+        """Kills the node's orphans, starts its process in its old network, and records the new pid."""
+        place = networks.path_for_restart(captured.get("network", 0), captured.get("network_cookie", 0))
         for process in captured["family"][1:]:
             processes.send(process, signals.SIGKILL)  # orphans would still hold the port
         has_file = not (self.pid or self.port or self.match)
-        file = self._file() if has_file and not captured.get("pid_file_patience") else None
+        file = self._pid_file_path() if has_file and not captured.get("pid_file_patience") else None
         start = partial(respawn.start, how, file)
         with self._heirs() if _is_portless(captured) else contextlib.nullcontext() as known:
             started = networks.inside(place, start) if place else start()
             if known:
                 known.claim(started["pid"])
         if file is None:  # a file has the pid already, or by now that of a program in the background
-            self._note(captured, started)
+            self._record_replacement(captured, started)
             wait_until(lambda: self._has_pid_file(captured), processes.KILL_TIMEOUT)
         return started
 
     def keep_down(self, captured: Captured, alive: Callable[[], bool]) -> None:
-        if manager := managers.of(captured):
+        if manager := managers.from_captured(captured):
             manager.keep_down(captured, alive)
         else:
             holding.keep_down(captured["place"], alive)
 
     def let_restart(self, captured: Captured) -> None:
-        """Counts the time that its supervisor gets from the first call on: a rollback may be repeated."""
+        """Starts the time that the supervisor gets for a restart. A repeated rollback does not reset it."""
         captured.pop("killed", None)
         captured.setdefault("released", processes.ticks())
 
     def running(self, node: Node, captured: Captured) -> ReadBack:
-        if pid := self._runs(node, captured):
+        if pid := self._current_pid(node, captured):
             untouched = pid == captured["family"][0]["pid"]
             return ReadBack(
                 True, f"{short(pid)} is running", untouched, own_wait=captured.get("own_wait", 0.0)
             )
-        return restarts.down(node.name, captured)
+        return restarts.explain_down(node.name, captured)
 
     def works(self, node: Node, captured: Captured) -> ReadBack:
-        """Whether it runs and listens where it did; also tells who started it."""
-        pid = self._runs(node, captured)
-        answer = restarts.back(node.name, captured, pid) if pid else restarts.down(node.name, captured)
+        """Verifies that the node runs, listens where it did, and has rejoined its cluster."""
+        pid = self._current_pid(node, captured)
+        answer = (
+            restarts.check_restarted(node.name, captured, pid)
+            if pid
+            else restarts.explain_down(node.name, captured)
+        )
         if answer.gone and not self._has_pid_file(captured):
             answer = ReadBack(
                 False, f"{short(pid)} is running, but has not written its pid file", returning=True
             )
         if answer.gone and not answer.untouched:
-            answer = process_limits.lost_scope((captured["how"] or {}).get("scope"), pid) or answer
+            answer = process_limits.check_scope_lost((captured["how"] or {}).get("scope"), pid) or answer
         answer = former_leaders.read_back(captured, answer)
         answer = rejoining.read_back(captured, answer)
         answer = dependents.read_back(captured.get("dependents"), answer)
         return replace(answer, own_wait=captured.get("own_wait", 0.0))
 
-    def _runs(self, node: Node, captured: Captured) -> int:
+    def _current_pid(self, node: Node, captured: Captured) -> int:
+        """Returns the pid of the captured process or of its replacement, or 0 if neither runs."""
         main: Identity = captured["family"][0]
         if status(main) not in ("gone", psutil.STATUS_STOPPED):
             return main["pid"]
-        if manager := managers.of(captured):
-            return self._managed(manager.current(captured), captured)
+        if manager := managers.from_captured(captured):
+            return self._accept_manager_pid(manager.current(captured), captured)
         with contextlib.suppress(EngineError):
-            pid = self._recorded(self.pid) if self.pid else self.find(node)
+            pid = self._pid_or_replacement(self.pid) if self.pid else self.find(node)
             is_other = pid and identity(pid) in captured.get("other_servers", ())
             if pid and not is_other and pid not in {process["pid"] for process in captured["family"]}:
                 return pid
         while "place" in captured and (successor := self._successor(captured["place"])):
             with contextlib.suppress(Unreachable):  # it has just gone to the background: its child is next
-                self._note(captured, identity(successor))
+                self._record_replacement(captured, identity(successor))
                 return successor
-        return self._still_starting(captured) or self._adopted(captured)
+        return self._still_starting(captured) or self._find_unrecorded_replacement(captured)
 
-    def _managed(self, pid: int, captured: Captured) -> int:
+    def _accept_manager_pid(self, pid: int, captured: Captured) -> int:
         """`pid`, if the manager has started it in the place of the captured one; else 0. Pid files are left to the manager."""
         if pid in (0, captured["family"][0]["pid"]):
             return 0
-        if self.pid is not None and self._recorded(self.pid) != pid:
+        if self.pid is not None and self._pid_or_replacement(self.pid) != pid:
             with contextlib.suppress(Unreachable):
-                self._note(captured, identity(pid))
+                self._record_replacement(captured, identity(pid))
         return pid
 
-    def _adopted(self, captured: Captured) -> int:
+    def _find_unrecorded_replacement(self, captured: Captured) -> int:
         """The pid of a successor whose starter was killed before it could record it; 0 where there is none."""
         old = captured["family"][0]
         if not captured["how"]:
@@ -276,17 +287,19 @@ class RestartableProcess(FoundProcess):
             # A worker that was just started may not have the title yet by which it is found.
             if known and (untitled := known.own() - {process["pid"] for process in captured["family"]}):
                 return min(untitled)
-            successor = respawn.started_again(captured["how"], old, known.of_others() if known else ())
+            successor = respawn.find_unrecorded_start(
+                captured["how"], old, known.claimed_by_others() if known else ()
+            )
             if known and successor:
                 known.claim(successor["pid"])
         if successor is None:
             return 0
-        self._note(captured, successor)
+        self._record_replacement(captured, successor)
         return successor["pid"]
 
 
 def _count_wait(captured: Captured, waited: float) -> None:
-    """The seconds in which no supervisor has started the node are no recovery time."""
+    """Records the seconds spent waiting in vain for a supervisor, which don't count as recovery time."""
     if waited > SUPERVISOR_POLL_INTERVAL:
         captured["own_wait"] = captured.get("own_wait", 0.0) + waited
 

@@ -11,9 +11,9 @@ from engine.host.restarting import respawn, successors
 from engine.target.capabilities import Captured, ReadBack
 
 
-def down(name: str, captured: Captured) -> ReadBack:
-    """Of a node that does not run."""
-    if manager := managers.of(captured):
+def explain_down(name: str, captured: Captured) -> ReadBack:
+    """Returns the failed rollback check of a node that does not run, with the reason."""
+    if manager := managers.from_captured(captured):
         if why := manager.why_not_start():
             return ReadBack(False, f"{name} does not run: {why}")
         delayed = manager.why_delayed()
@@ -23,9 +23,9 @@ def down(name: str, captured: Captured) -> ReadBack:
     return ReadBack(False, f"{name} was not started: {why}" if why else f"{name} does not run")
 
 
-def back(name: str, captured: Captured, pid: int) -> ReadBack:
-    """Of a node that runs as `pid`."""
-    text, place, manager = f"{short(pid)} is running", captured.get("place"), managers.of(captured)
+def check_restarted(name: str, captured: Captured, pid: int) -> ReadBack:
+    """Verifies that the node, which runs as `pid`, serves again, and says who started it."""
+    text, place, manager = f"{short(pid)} is running", captured.get("place"), managers.from_captured(captured)
     if pid == captured["family"][0]["pid"]:
         return ReadBack(True, text, untouched=True)
     if place is None:
@@ -40,26 +40,30 @@ def back(name: str, captured: Captured, pid: int) -> ReadBack:
     if not successors.works(place, family, captured.get("released", 0), loading=loading):
         return ReadBack(False, f"{text}, but does not serve yet", returning=True)
     if manager:
-        return ReadBack(True, f"{text}, started by {manager.name}{_how(captured, family[0])}")
+        return ReadBack(True, f"{text}, started by {manager.name}{_describe_restart(captured, family[0])}")
     supervisor = successors.supervisor_of(place)
     if successors.is_supervised(place, pid):
         who = "replaced" if "killed" in captured else f"started by {short(supervisor)}"
-        return ReadBack(True, f"{text}, {who}{_how(captured, family[0])}")
+        return ReadBack(True, f"{text}, {who}{_describe_restart(captured, family[0])}")
     if leader := captured.get("follows"):
         return ReadBack(True, f"{text} read-only, since {leader} is the leader now")
     return ReadBack(True, f"{text}, since {short(supervisor)} did not start it again" if supervisor else text)
 
 
-def _how(captured: Captured, process: Identity) -> str:
+def _describe_restart(captured: Captured, process: Identity) -> str:
     if captured.get("asked"):
         return " at chaosboard's request"
     if process["started"] < captured.get("released", 0):
         return " and kept frozen by chaosboard until the rollback"
-    return f" after {_brief(successors.delay(captured['killed'], process))}" if "killed" in captured else ""
+    return (
+        f" after {_format_delay(successors.delay(captured['killed'], process))}"
+        if "killed" in captured
+        else ""
+    )
 
 
-def _brief(delay: float) -> str:
-    """`80 ms`, `1.20 s`: a start time is known to a hundredth of a second."""
+def _format_delay(delay: float) -> str:
+    """Formats a delay as `80 ms` or `1.20 s`. Start times are only known to 10 ms."""
     if delay < 0.01:
         return "< 10 ms"
     return f"{delay * 1000:.0f} ms" if delay < 1 else seconds(delay)

@@ -19,10 +19,10 @@ class Roles(Connected, ABC):
     def leads(self, address: str) -> bool: ...
 
     def followers(self, me: str, peers: Sequence[str]) -> list[str]:
-        return [peer for peer in peers if answer(self.leads, peer) is False]
+        return [peer for peer in peers if ask_or_none(self.leads, peer) is False]
 
     def arguments(self, argv: list[str], leader: str) -> list[str] | None:
-        """The command to follow `leader`, or to lead where that is ""; None where no command can do that."""
+        """Returns the command to follow `leader`, or to lead if that is "". Returns None if none can."""
         return None if leader else argv
 
     def count_standbys(self, address: str) -> int | None:
@@ -39,17 +39,17 @@ class Roles(Connected, ABC):
         return False
 
     def rejoined(self) -> ReadBack:
-        """Whether a server that `rejoins` has done so."""
+        """Verifies that a restarted leader has rejoined its cluster by itself."""
         return ReadBack(True, "rejoins by itself")
 
 
 def roles_of(kind: str) -> type[Roles] | None:
-    """None for a kind whose servers agree on their roles by themselves."""
-    name = kinds.of(kind).roles
+    """Returns the kind's Roles class, or None if its servers agree on their roles by themselves."""
+    name = kinds.facts_of(kind).roles
     return pkgutil.resolve_name(name) if name else None
 
 
-def answer(ask: Callable[[str], bool], address: str) -> bool | None:
+def ask_or_none(ask: Callable[[str], bool], address: str) -> bool | None:
     try:
         return ask(address)
     except (EngineError, ImportError):

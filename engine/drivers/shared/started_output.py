@@ -11,7 +11,7 @@ MAX_KEPT = 65_536  # bytes at the end of the file
 
 
 def keep_masked_end(file: Path, command: Sequence[str]) -> None:
-    """For a command that exited by itself. If it did so before the run began, only this file says why."""
+    """Cuts an exited command's output file to its end and masks secrets. It may show why it exited."""
     with contextlib.suppress(OSError, Refused), file.open("r+b") as output:
         start = output.seek(max(0, file.stat().st_size - MAX_KEPT))
         text = output.read(MAX_KEPT).decode(errors="replace")

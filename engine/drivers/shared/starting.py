@@ -16,24 +16,24 @@ from engine.errors import Unreachable
 from engine.host.processes import Identity, identity, status
 
 
-def note(key: object, process: Identity) -> None:
+def write_note(key: object, process: Identity) -> None:
     with suppress(OSError):  # on a full disk, the rollback looks for its command line
         state.write_quickly(_file(key), json.dumps(process))
 
 
-def noted(key: object) -> Identity | None:
+def read_note(key: object) -> Identity | None:
     with suppress(OSError, ValueError):
         process: Identity | None = state.read(_file(key))
         return process
     return None
 
 
-def living(key: object) -> Identity | None:
-    process = noted(key)
+def noted_if_running(key: object) -> Identity | None:
+    process = read_note(key)
     return process if process and status(process) != "gone" else None
 
 
-def left_by(script: Identity) -> int:
+def find_background_child(script: Identity) -> int:
     """The eldest process in the session of a script that has ended, which it started in the background; or 0."""
     found = []
     for pid in psutil.pids():

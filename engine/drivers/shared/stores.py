@@ -11,7 +11,7 @@ from engine.target import Node, split_address
 from engine.target.capabilities import Captured, Sessions
 from engine.target.connection import Connection
 
-__all__ = ["LacksRight", "exposed_sessions", "scope_of", "starting_point", "still_open", "write_marker"]
+__all__ = ["LacksRight", "count_still_open", "exposed_sessions", "scope_of", "starting_point", "write_marker"]
 
 RENEW_INTERVAL = 0.25  # seconds
 LEASE = 15  # seconds after which the server ends a session that holds a lock and has gone silent
@@ -77,7 +77,9 @@ def write_marker(driver: Sessions, captured: Captured) -> str:
     return driver.write_marker(captured) if isinstance(driver, _SharesSetting) else ""
 
 
-def still_open(driver: Sessions, captured: Captured, sessions: Collection[str], patience: float = 0.0) -> int:
+def count_still_open(
+    driver: Sessions, captured: Captured, sessions: Collection[str], patience: float = 0.0
+) -> int:
     """Counts those of `sessions` that have not closed within `patience` seconds."""
     left = set(sessions)
 

@@ -20,12 +20,16 @@ def capture(user: bool, unit: str) -> Captured:
     """The active units that a stop of `unit` reaches, and their sockets; empty without a unit. Raises EngineError."""
     if not unit:
         return {}
-    reached = _reached(user, unit)
+    reached = _units_stopped_with(user, unit)
     along = [other for other in reached[1:] if other["ActiveState"] in systemctl.UP]
-    triggers = _named([reached[0], *along], "TriggeredBy")  # a socket fails with a service that fails often
+    triggers = _referenced_units(
+        [reached[0], *along], "TriggeredBy"
+    )  # a socket fails with a service that fails often
     sockets = [s for s in systemctl.show_all(user, triggers) if s["ActiveState"] in systemctl.UP]
     whys = (
-        f"{other['Id']} would stop with {unit}, and {why}." for other in along if (why := _why_not(other))
+        f"{other['Id']} would stop with {unit}, and {why}."
+        for other in along
+        if (why := _why_must_not_stop(other))
     )
     return {
         "user": user,
@@ -35,7 +39,7 @@ def capture(user: bool, unit: str) -> Captured:
     }
 
 
-def _reached(user: bool, unit: str) -> list[Unit]:
+def _units_stopped_with(user: bool, unit: str) -> list[Unit]:
     """The unit, then all that a stop is passed on to. It also passes through units that are inactive."""
     reached: dict[str, Unit] = {}
     asked: set[str] = set()
@@ -44,15 +48,15 @@ def _reached(user: bool, unit: str) -> list[Unit]:
         asked.update(names)
         found = systemctl.show_all(user, names, (*STOPS, "TriggeredBy", "CanStart"))
         reached |= {other["Id"]: other for other in found}
-        names = [name for name in _named(found, *STOPS) if name not in asked]
+        names = [name for name in _referenced_units(found, *STOPS) if name not in asked]
     return list(reached.values())
 
 
-def _named(units: list[Unit], *properties: str) -> list[str]:
+def _referenced_units(units: list[Unit], *properties: str) -> list[str]:
     return sorted({name for unit in units for key in properties for name in shlex.split(unit.get(key, ""))})
 
 
-def _why_not(unit: Unit) -> str:
+def _why_must_not_stop(unit: Unit) -> str:
     """Why the unit must not stop along with another one; "" where it may."""
     if systemctl.is_lifeline(unit["Id"]):
         return "it keeps this host reachable"
@@ -74,7 +78,7 @@ def _is_protected(pid: int) -> bool:
 
 def start(dependents: Captured | None) -> None:
     """Starts what does not run of the unit and its dependents, without waiting for the dependents. Idempotent."""
-    if not dependents or not (down := _down(dependents)):
+    if not dependents or not (down := _inactive_units(dependents)):
         return
     user, names = dependents["user"], [unit["Id"] for unit in down]
     sockets = [name for name in names if name.endswith(".socket")]
@@ -95,16 +99,16 @@ def _start_each(user: bool, units: list[str], *flags: str) -> None:
 
 
 def read_back(dependents: Captured | None, node: ReadBack) -> ReadBack:
-    """What was read back of the unit itself, together with its dependents."""
+    """Extends a unit's rollback check to the units that stopped along with it."""
     if not dependents or not dependents["units"] or not node.gone:
         return node
-    if not (down := _down(dependents)):
+    if not (down := _inactive_units(dependents)):
         return replace(node, text=f"{node.text}; also active: {join(dependents['units'])}")
     states = join([f"{unit['Id']} is {unit['ActiveState']}" for unit in down])
     starting = all(unit["Job"] or systemctl.is_starting(unit) for unit in down)
     return replace(node, gone=False, text=f"{node.text}, but {states}", returning=starting)
 
 
-def _down(dependents: Captured) -> list[Unit]:
+def _inactive_units(dependents: Captured) -> list[Unit]:
     units = systemctl.show_all(dependents["user"], dependents["units"])
     return [unit for unit in units if not systemctl.is_up(unit)]

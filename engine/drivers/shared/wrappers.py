@@ -38,7 +38,7 @@ def find_server(processes: Mapping[int, Running], main: int, kind: str) -> int:
     waiting = [main]
     for pid in waiting:
         process = processes[pid]
-        if kinds.serving(process.name, kind).roles:
+        if kinds.find_by_program(process.name, kind).roles:
             return pid
         if process.name in WRAPPERS or PurePath(process.command.partition(" ")[0]).name in WRAPPERS:
             waiting += [child for child, each in processes.items() if each.parent == pid != child]

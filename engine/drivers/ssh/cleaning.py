@@ -9,7 +9,7 @@ from typing import Any
 
 from engine.drivers.ssh import connections, engine_copy
 from engine.drivers.ssh.host import connect
-from engine.drivers.ssh.place import Place, library, place_at
+from engine.drivers.ssh.place import Place, import_asyncssh, place_at
 from engine.errors import EngineError, Refused, Unreachable, raise_from_answer
 from engine.formats.text import join
 from engine.records.causes import Cause, cause_of
@@ -21,14 +21,14 @@ def clean_hosts(arguments: Any) -> int:
     for host in dict.fromkeys(arguments.hosts):
         try:
             print(f"{host}: {asyncio.run(_clean(place_at(host, arguments.ssh, folder=arguments.folder)))}")
-        except (EngineError, OSError, library().Error) as error:
+        except (EngineError, OSError, import_asyncssh().Error) as error:
             print(f"{host}: not cleaned. {error}", file=sys.stderr)
             status = 1
     return status
 
 
 async def _clean(place: Place) -> str:
-    """Each state directory is rolled back by its owner. Root then removes both."""
+    """Rolls back all faults on the host, removes chaosboard's files there, and returns a summary."""
     async with await connect(place) as connection:
         host = await engine_copy.describe(connection, replace(place, sudo=True))
         kept = host["kept"]
@@ -36,8 +36,10 @@ async def _clean(place: Place) -> str:
             return "nothing to remove."
         copy = await _install(connection, replace(place, sudo="root" in kept), host)
         if "root" in kept and "state" in kept:
-            await _ask(connection, place, replace(copy, sudo=[], password=""), "state")
-        removed = await _ask(connection, place, copy, "root" if "root" in kept else "state", "--remove")
+            await _run_cleanup(connection, place, replace(copy, sudo=[], password=""), "state")
+        removed = await _run_cleanup(
+            connection, place, copy, "root" if "root" in kept else "state", "--remove"
+        )
     uploaded = set() if copy.name in kept else {f"{host['folder']}/{copy.name}"}
     if not (paths := [path for path in removed if path not in uploaded]):
         return "nothing to remove."
@@ -45,6 +47,7 @@ async def _clean(place: Place) -> str:
 
 
 async def _install(connection: Any, place: Place, host: engine_copy.HostFacts) -> engine_copy.Copy:
+    """Copies the engine to the host. In a terminal, it asks for sudo's password if one is needed."""
     try:
         return await engine_copy.install(connection, place, host)
     except Refused as error:
@@ -54,7 +57,9 @@ async def _install(connection: Any, place: Place, host: engine_copy.HostFacts) -
     return await engine_copy.install(connection, replace(place, password=password), host)
 
 
-async def _ask(connection: Any, place: Place, copy: engine_copy.Copy, *arguments: str) -> dict[str, int]:
+async def _run_cleanup(
+    connection: Any, place: Place, copy: engine_copy.Copy, *arguments: str
+) -> dict[str, int]:
     """Prints the faults that were rolled back, and returns the sizes of the removed paths."""
     done = await (await copy.start(connection, "engine.undo._host_folder", *arguments)).wait()
     if done.exit_status != 0:

@@ -27,7 +27,7 @@ class Copies:
         self.originals: dict[str, str] = {}
 
     def add(self, file: Path, base: Path, depth: int = 0) -> Path:
-        """The copy of the file. Paths of `Include` start at `base`. Raises Unreachable."""
+        """Writes a normalized copy of the file and returns its path. Includes start at `base`. Raises Unreachable."""
         if depth > MAX_DEPTH:
             raise Unreachable(f"Can't read {file}: circular `Include`.", "Remove it.")
         lines = []
@@ -43,9 +43,9 @@ class Copies:
 
     def line(self, key: str, value: str, base: Path, depth: int) -> str:
         if key == "include":
-            value = " ".join(f'"{self.add(file, base, depth + 1)}"' for file in _included(value, base))
+            value = " ".join(f'"{self.add(file, base, depth + 1)}"' for file in _included_files(value, base))
             return value and f"include {value}"
-        return f"{key} {value if key.endswith('command') else ' '.join(_written(value))}"
+        return f"{key} {value if key.endswith('command') else ' '.join(_raw_words(value))}"
 
     def write(self, lines: list[str]) -> Path:
         copy = self.folder / f"{next(self.numbers)}.conf"
@@ -75,22 +75,22 @@ class Copies:
         return data.decode("utf-8-sig", "replace").replace("\0", "")
 
 
-def words(value: str) -> list[str]:
-    """Without quotes. Raises ValueError."""
+def unquoted_words(value: str) -> list[str]:
+    """Splits a setting's value into words without quotes. Raises ValueError."""
     return [
         plain
-        for word in _written(value)
+        for word in _raw_words(value)
         for plain in (shlex.split(word) if set(word) & set("\"'") else [word])
     ]
 
 
-def _written(value: str) -> list[str]:
+def _raw_words(value: str) -> list[str]:
     """The words before a comment, with their quotes."""
     found = WORD.findall(value)
     return found[: next((index for index, word in enumerate(found) if word.startswith("#")), None)]
 
 
-def _included(value: str, base: Path) -> list[Path]:
-    patterns = [os.path.expanduser(os.path.expandvars(word)) for word in words(value)]
+def _included_files(value: str, base: Path) -> list[Path]:
+    patterns = [os.path.expanduser(os.path.expandvars(word)) for word in unquoted_words(value)]
     files = [base / name for pattern in patterns for name in sorted(glob.glob(pattern, root_dir=base))]
     return [file for file in files if os.path.isfile(file)]

@@ -20,7 +20,7 @@ from typing import Any, TypeVar
 from engine.drivers import Message, RemoteAnswer
 from engine.drivers.ssh import engine_copy
 from engine.drivers.ssh.host import connect
-from engine.drivers.ssh.place import Place, library
+from engine.drivers.ssh.place import Place, import_asyncssh
 from engine.errors import EngineError, Unreachable
 
 SETUP_TIMEOUT = 60.0  # seconds to copy the engine and start it
@@ -41,16 +41,16 @@ class Line:
         self._used_at = 0.0  # monotonic seconds
 
     async def ask(self, message: Message, seconds: float) -> RemoteAnswer:
-        process = await self._opened()
+        process = await self._ensure_open()
         try:
-            return await asyncio.wait_for(self._answer(process, message), seconds)
+            return await asyncio.wait_for(self._send_and_wait(process, message), seconds)
         except TimeoutError:
             raise Unreachable(
                 f"chaosboard's engine on {self.place} did not answer within {seconds:g} s.",
                 "Check whether the host is overloaded.",
             ) from None
 
-    async def _answer(self, process: Any, message: Message) -> RemoteAnswer:
+    async def _send_and_wait(self, process: Any, message: Message) -> RemoteAnswer:
         n = next(self._numbers)
         answer: asyncio.Future[RemoteAnswer] = asyncio.get_running_loop().create_future()
         self._waiting[n] = answer
@@ -64,25 +64,26 @@ class Line:
 
     async def tell(self, message: Message) -> None:
         with contextlib.suppress(EngineError, OSError):
-            process = await self._opened()
+            process = await self._ensure_open()
             process.stdin.write(f"{json.dumps({**message, 'n': next(self._numbers)})}\n")
 
-    async def _opened(self) -> Any:
-        """The engine's process; all who need it at the same time wait for one connection."""
+    async def _ensure_open(self) -> Any:
+        """Returns the remote engine's process, and connects first if needed. All callers share one attempt."""
         self._used_at = time.monotonic()
         if self._opening is None:
             if self._process is not None:
                 return self._process
             self._opening = asyncio.create_task(self._open())
-            self._opening.add_done_callback(self._has_opened)
+            self._opening.add_done_callback(self._on_open_done)
         return await asyncio.shield(self._opening)
 
-    def _has_opened(self, task: "asyncio.Task[Any]") -> None:
+    def _on_open_done(self, task: "asyncio.Task[Any]") -> None:
         self._opening = None
         if not task.cancelled():
             task.exception()  # those who waited have the error
 
     async def _open(self) -> Any:
+        """Connects, installs the engine on the host, and starts it. Raises Unreachable."""
         connection = await connect(self.place)
         try:
             async with asyncio.timeout(SETUP_TIMEOUT):
@@ -93,13 +94,13 @@ class Line:
                     connection, "engine.undo.remote", state, f"--max-silence={MAX_SILENCE}"
                 )
                 self._reading = asyncio.create_task(self._read(connection, process))
-                await self._answer(process, {"do": "hello"})  # Python first compiles a new copy
+                await self._send_and_wait(process, {"do": "hello"})  # Python first compiles a new copy
         except TimeoutError:
             connection.abort()
             raise Unreachable(
                 f"Could not install chaosboard's engine on {self.place} within {SETUP_TIMEOUT:g} s."
             ) from None
-        except (OSError, library().Error) as error:
+        except (OSError, import_asyncssh().Error) as error:
             connection.abort()
             raise Unreachable(f"The connection to {self.place} broke: {error}.") from None
         except BaseException:
@@ -123,9 +124,9 @@ class Line:
     async def _read(self, connection: Any, process: Any) -> None:
         """Hands each answer to the request that waits for it, until the connection ends."""
         words: deque[str] = deque(maxlen=5)
-        listening = asyncio.create_task(_collect(process.stderr, words))
+        listening = asyncio.create_task(_collect_lines(process.stderr, words))
         beating = asyncio.create_task(self._keep_alive(process))
-        with contextlib.suppress(OSError, ValueError, library().Error):
+        with contextlib.suppress(OSError, ValueError, import_asyncssh().Error):
             async for line in process.stdout:
                 if not line.startswith("{"):
                     continue  # what a login prints
@@ -144,8 +145,8 @@ class Line:
                 answer.set_exception(Unreachable(f"The connection to {self.place} broke.", " ".join(words)))
 
 
-async def _collect(stream: Any, words: "deque[str]") -> None:
-    with contextlib.suppress(OSError, library().Error):
+async def _collect_lines(stream: Any, words: "deque[str]") -> None:
+    with contextlib.suppress(OSError, import_asyncssh().Error):
         async for line in stream:
             words.append(line.strip())
 
@@ -174,12 +175,12 @@ class _Thread:
 _thread = _Thread()
 
 
-def _forked() -> None:
+def _reset_after_fork() -> None:
     global _thread
     _thread = _Thread()
 
 
-os.register_at_fork(after_in_child=_forked)
+os.register_at_fork(after_in_child=_reset_after_fork)
 
 
 def ask(place: Place, message: Message, seconds: float) -> RemoteAnswer:

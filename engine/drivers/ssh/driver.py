@@ -1,4 +1,4 @@
-"""Another host, reached by SSH: the engine is copied there, and hurts and heals there."""
+"""Reaches another host by SSH. The engine is copied there, and injects and rolls back faults."""
 
 from dataclasses import dataclass
 from typing import Any

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any, TypedDict
 
 from engine import credentials
-from engine.drivers.shared.bundle import bundle, portable
+from engine.drivers.shared.bundle import bundle, is_psutil_portable
 from engine.drivers.ssh.place import Place
 from engine.errors import Refused, Unreachable
 from engine.records.causes import Cause, Reason
@@ -161,7 +161,7 @@ def _lacks_psutil(host: HostFacts, place: Place) -> bool:
         return False
     like = [sys.platform, platform.machine(), platform.libc_ver()[0]]
     version = (int(host["version"][0]), int(host["version"][1]))
-    if host["like"] != like or not portable(version, sys.version_info[:2]):
+    if host["like"] != like or not is_psutil_portable(version, sys.version_info[:2]):
         raise Unreachable(
             f"{place} has no psutil, and its platform differs from this host's "
             f"({' '.join(host['like'])}, not {' '.join(like)}).",

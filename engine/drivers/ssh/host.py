@@ -10,7 +10,7 @@ from typing import Any
 from engine import credentials
 from engine.drivers.ssh.config import Copies
 from engine.drivers.ssh.host_keys import HostKeys
-from engine.drivers.ssh.place import Place, library, place_at
+from engine.drivers.ssh.place import Place, import_asyncssh, place_at
 from engine.drivers.ssh.proxy_command import ProxyCommand
 from engine.errors import Unreachable
 from engine.formats.text import capitalize
@@ -23,7 +23,7 @@ MAX_JUMPS = 8
 
 
 async def connect(place: Place) -> Any:
-    """Returns the connection. Raises Unreachable."""
+    """Logs in to the host with the user's SSH configuration. Raises Unreachable."""
     with tempfile.TemporaryDirectory(prefix="chaosboard-ssh-") as folder:
         copies = Copies(Path(folder))
         files = [Path(name).expanduser() for name in CONFIGS]
@@ -63,7 +63,7 @@ async def _connect(place: Place, config: list[Path], depth: int = 0) -> Any:
 
 
 async def _through_command(login: "_Login", proxy: ProxyCommand, depth: int) -> Any:
-    """If the host never answers, a login to the jump host shows which of the two is at fault."""
+    """Logs in through a ProxyCommand. On silence, it tries the jump host to tell which one is at fault."""
     jump = proxy.jump_host()
     try:
         return await login.perform(f" from {jump}" if jump else "", sock=proxy.socket)
@@ -82,7 +82,7 @@ async def _through_command(login: "_Login", proxy: ProxyCommand, depth: int) -> 
 
 async def _options(place: Place, config: list[Path]) -> Any:
     """Returns the options of asyncssh for the place, as the files have them."""
-    return await library().SSHClientConnectionOptions.construct(
+    return await import_asyncssh().SSHClientConnectionOptions.construct(
         host=place.host,
         port=place.port or (),
         username=place.user or (),
@@ -105,7 +105,7 @@ class _Login:
         self.has_begun = False  # whether the host has asked for the user's credentials
 
     async def perform(self, origin: str = "", **transport: object) -> Any:
-        asyncssh, place = library(), self.place
+        asyncssh, place = import_asyncssh(), self.place
         try:
             return await asyncssh.connect(
                 place.host,
@@ -134,21 +134,21 @@ class _Login:
                 message = Reason(f"The host key of {place} is not valid: `{error}`.", Cause.CHANGED_HOST_KEY)
                 raise Unreachable(message, "Give the host a new key or certificate.") from None
             if self.has_begun and isinstance(error, asyncssh.PermissionDenied | asyncssh.ProtocolError):
-                raise self._refused(error) from None
-            raise self._down(error, origin) from None
+                raise self._login_refused_error(error) from None
+            raise self._host_down_error(error, origin) from None
 
     def _client(self) -> Any:
         def note_key(host: str, address: str, port: int, key: Any) -> bool:
             self.fingerprint = key.get_fingerprint()
             return False
 
-        client = library().SSHClient()
+        client = import_asyncssh().SSHClient()
         client.validate_host_public_key = note_key
         client.begin_auth = lambda user: setattr(self, "has_begun", True)
         return client
 
     def _credentials(self) -> dict[str, object]:
-        """An IdentityFile may be missing, or be the public half of a key in the agent. asyncssh expects neither."""
+        """Returns asyncssh's login options. Skips missing and public IdentityFiles, which it can't handle."""
         place, config = self.place, self.options.config
         how: dict[str, object] = {"preferred_auth": "publickey"}
         if place.key:
@@ -164,17 +164,19 @@ class _Login:
             how["password"] = credentials.reveal(place.password)
         return how
 
-    def _refused(self, error: Exception) -> Unreachable:
+    def _login_refused_error(self, error: Exception) -> Unreachable:
         place = self.place
         why = "neither a key nor the password was accepted" if place.password else "no key was accepted"
         copy = place.command("ssh-copy-id", *(["-i", place.key] if place.key else []))
         remedy = f"Choose another user, unlock your key with `ssh-add`, or authorize it with `{copy}`."
-        if not isinstance(error, library().PermissionDenied):  # sshd ends the login after six wrong keys
+        if not isinstance(
+            error, import_asyncssh().PermissionDenied
+        ):  # sshd ends the login after six wrong keys
             why, remedy = f"`{error}`", "Set IdentityFile and `IdentitiesOnly yes` in ~/.ssh/config."
         message = f"{place} refused the login of {self.options.username}: {why}."
         return Unreachable(Reason(self._sentence(message), Cause.LOGIN_REFUSED), remedy)
 
-    def _down(self, error: Exception, origin: str) -> Unreachable:
+    def _host_down_error(self, error: Exception, origin: str) -> Unreachable:
         place, why = self.place, str(error) or f"no answer within {CONNECT_TIMEOUT:g} s"
         remedy = f"Check that it is up, and that `{place.command('ssh')}` works."
         if isinstance(error, socket.gaierror | UnicodeError):

@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from engine.drivers.ssh.place import Place, library
+from engine.drivers.ssh.place import Place, import_asyncssh
 from engine.errors import Unreachable
 from engine.records.causes import Cause, Reason
 
@@ -36,10 +36,11 @@ class HostKeys:
         return [[key for each in found for key in each[kind]] for kind in range(3)]
 
     def types(self) -> str:
-        """Asks for the known types of keys first. Unlike ssh, asyncssh would ask for no others."""
+        """Returns the host key algorithms to request. Unlike ssh, asyncssh would only ask for known ones."""
         return f"+{TYPES}" if any(self.match(self.name, "", None)) else f"^{TYPES}"
 
     def error(self, fingerprint: str) -> Unreachable:
+        """Returns the error for a changed or unknown host key, with the command that accepts it."""
         accept = self.place.command("ssh", "-o", "StrictHostKeyChecking=accept-new", *self.ssh_options)
         remedy = f"If {fingerprint} is its key, run this as {getpass.getuser()} on {os.uname().nodename}:"
         for file, keys in self.files.items():
@@ -55,7 +56,7 @@ class HostKeys:
 
 def read(name: str) -> Any:
     """Returns the keys in a file. Skips a missing file and damaged lines, as ssh does."""
-    keys = library().import_known_hosts("")
+    keys = import_asyncssh().import_known_hosts("")
     with suppress(OSError):
         for line in Path(os.path.expanduser(name)).read_text("utf-8", "replace").splitlines():
             with suppress(ValueError):

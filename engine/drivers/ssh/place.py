@@ -50,14 +50,14 @@ class Place:
 
 
 def place_at(destination: str, user: str = "", **other: Any) -> Place:
-    """Reads `[user@]host[:port]`."""
+    """Parses `[user@]host[:port]` into a Place."""
     if not (parts := DESTINATION.fullmatch(destination)):  # an IPv6 address without brackets
         return Place(destination, None, user, **other)
     port = int(parts["port"]) if parts["port"] else None
     return Place(parts["ipv6"] or parts["host"], port, parts["user"] or user, **other)
 
 
-def library() -> Any:
+def import_asyncssh() -> Any:
     warnings.filterwarnings("ignore", "DSA is deprecated", module="asyncssh")  # ten lines at its import
     try:
         import asyncssh

@@ -53,4 +53,4 @@ class ProxyCommand:
         self.socket.close()
 
     async def wait_closed(self) -> None:
-        """`close` has waited already."""
+        """Does nothing, since `close` has already waited for the process."""

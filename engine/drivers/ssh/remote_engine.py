@@ -137,7 +137,7 @@ class RemoteDriver(Driver, ABC):
         """The answer of the engine on the other host, which may be an error. Raises Unreachable where none comes."""
 
     def ask(self, message: Message) -> RemoteAnswer:
-        """As `exchange`; raises the error that the other host answered with."""
+        """Sends a message to the other host and returns its answer. Raises the error that it reports."""
         answer = self.exchange(message)
         while "busy" in answer:
             answer = self.exchange({"do": "await", "id": answer["busy"]})
@@ -163,6 +163,7 @@ class RemoteDriver(Driver, ABC):
         return any(driver.offers(capability) for driver in self._drivers_there())
 
     def acting(self, needs: Needs) -> Driver:
+        """Returns the driver that injects a fault with these needs on the other host."""
         able = (d for way in ways_of(needs) for d in self._drivers_there() if all(map(d.offers, way)))
         return next(able, self)
 
@@ -170,25 +171,25 @@ class RemoteDriver(Driver, ABC):
         name, params = next(iter(self.local.items()))
         return [driver for _, driver in drivers_of(Node("", "", control=name, control_params=params))]
 
-    def _there(self) -> Driver:
+    def _local_driver(self) -> Driver:
         """The driver that controls the node on the other host. Raises BadInput."""
         name, params = next(iter(self.local.items()))
         return build(REGISTRY.get(name, "local"), params, f"local.{name}")
 
     def privileges(self, where: str) -> list[Privilege]:
         (name,) = self.local
-        return [*super().privileges(where), *self._there().privileges(f"{where}.local.{name}")]
+        return [*super().privileges(where), *self._local_driver().privileges(f"{where}.local.{name}")]
 
     def starts(self) -> bool:
-        return self._there().starts()
+        return self._local_driver().starts()
 
     def remote_node(self, node: Node) -> NodeDocument:
-        """The other host has no key, so it gets the node's commands in plain text."""
+        """Returns the node as the other host sees it, with commands in plain text, since it has no key."""
         driver = map_commands(self.local, reveal_command)
         return {**node.to_dict(), "driver": driver, "upstream": "", "kind": node.kind}
 
     def ask_arguments(self, node: Node) -> Captured:
-        """Some servers overwrite their command line, and tell their arguments only after a login."""
+        """Asks the server for its arguments, which some hide by overwriting their command line."""
         store = stores.load_part(node.kind, "command_line")
         if not (store and "process" in self.local and node.connection.password):
             return {}
@@ -264,7 +265,7 @@ class RemoteDriver(Driver, ABC):
         return {"prepared": "there", **blocked}
 
     def inject_remote(self, id: str, seconds: float | None = None, lasts: float | None = None) -> str | None:
-        """The fault ends in `seconds` at the latest, and `lasts` seconds after it has taken effect if that is sooner."""
+        """Injects a prepared fault there. It ends in `seconds`, or `lasts` seconds after it takes effect if sooner."""
         answer = self.ask(
             {"do": "inject", "id": id, "timed": True, "patient": True, "seconds": seconds, "lasts": lasts}
         )
@@ -280,13 +281,13 @@ class RemoteDriver(Driver, ABC):
         return ReadBack(answer["gone"], answer["text"], *flags)
 
     def effect_remote(self, record: Any) -> Effect:
-        """Raises EngineError also where the engine on the other host is too old to measure."""
+        """Returns the fault's effect as measured there. Raises EngineError, also if that engine is too old."""
         answer = self.ask({"do": "effect", "id": record.id, "copy": record.captured.get("copy")})
         known = {field.name for field in fields(Effect)}  # a newer engine may send more
         return Effect(**{name: value for name, value in answer["effect"].items() if name in known})
 
     def heal_remote(self, record: Any) -> ReadBack:
-        """Raises Unreachable where the host does not answer; its own warden rolls the fault back then."""
+        """Rolls the fault back there. Raises Unreachable without an answer: that host's warden then does it."""
         message: Message = {"do": "heal", "id": record.id, "copy": record.captured.get("copy")}
         if "promoted" in record.captured:
             message["promoted"] = record.captured["promoted"]
@@ -301,7 +302,7 @@ class RemoteDriver(Driver, ABC):
 
 
 def _peer_document(peer: Node) -> NodeDocument:
-    """A peer on chaosboard's own host has no zone there, since its address is also that of the probes."""
+    """Describes a peer for another host. A local peer gets no zone, since probes share its address."""
     document: NodeDocument = {"name": peer.name, "address": peer.upstream or peer.address}
     if (peer.zone or peer.runs_on or peer.tags) and not (peer.portless or processes.is_local(peer.host)):
         document |= {"zone": peer.zone, "host": peer.runs_on, "tags": list(peer.tags)}

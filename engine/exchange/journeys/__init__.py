@@ -20,22 +20,22 @@ UNKNOWN = "This is not a curl command, HAR file, OpenAPI document or Postman col
 
 
 def read(source: str | bytes, variables: Mapping[str, str] | None = None) -> Paste:
-    """The requests in a text or a file. Raises BadInput where it has none, or can't be read.
+    """Reads the requests in a text or file. Raises BadInput if it has none, or can't be read.
 
     `variables` are values for those of a Postman collection.
     """
-    text = (_decoded(source) if isinstance(source, bytes) else source).removeprefix("\ufeff")
+    text = (_decode_file(source) if isinstance(source, bytes) else source).removeprefix("\ufeff")
     if "\0" in text:
         raise _refusal("This is not text. Use curl commands, a HAR file or an OpenAPI document.")
     text = _FENCE.sub("", text)
-    data = _data(text)
-    if har.is_one(data):
+    data = _parse_document(text)
+    if har.is_own_format(data):
         paste = har.read(data)
-    elif openapi.is_one(data):
+    elif openapi.is_own_format(data):
         paste = openapi.read(data)
-    elif _postman.is_one(data):
+    elif _postman.is_own_format(data):
         paste = _postman.read(data, variables or {})
-    elif data is None and curl.is_one(text):
+    elif data is None and curl.has_curl_command(text):
         paste = curl.read(text)
     else:
         raise _refusal(UNKNOWN)
@@ -44,7 +44,7 @@ def read(source: str | bytes, variables: Mapping[str, str] | None = None) -> Pas
     return paste
 
 
-def _decoded(data: bytes) -> str:
+def _decode_file(data: bytes) -> str:
     if len(data) > MAX_BYTES:
         raise _refusal(f"The file is larger than {MAX_BYTES // 10**6} MB. Record fewer requests.")
     try:
@@ -54,8 +54,8 @@ def _decoded(data: bytes) -> str:
         raise _refusal("This is not UTF-8 text. Save it as UTF-8.", line) from None
 
 
-def _data(text: str) -> Any:
-    """What a text in JSON, or an OpenAPI document in YAML, says; None for any other."""
+def _parse_document(text: str) -> Any:
+    """Parses JSON, or an OpenAPI document in YAML. Returns None for any other text."""
     if text.lstrip().startswith(("{", "[")):
         try:
             return orjson.loads(text)

@@ -36,8 +36,8 @@ SAME_REQUEST = {
 
 
 def calls(source: Command, words: Sequence[str], paste: Paste) -> list[Call]:
-    """`words` follow the program. Raises BadInput."""
-    place, (options, rest) = f"Line {source.line}", _parsed(words)
+    """Returns the call of a grpcurl command, whose `words` follow the program. Raises BadInput."""
+    place, (options, rest) = f"Line {source.line}", _parse_flags(words)
     given = dict(options)
     if {"list", "describe"} & {*rest[:2]}:
         paste.note(place, "Left out: it calls no method.")
@@ -69,7 +69,7 @@ def _headers(options: Sequence[tuple[str, str]]) -> dict[str, str]:
 
 
 def _as_one_value(body: str, source: Command) -> str:
-    """grpcurl takes a stream as one JSON value after another, and a journey takes it as a list."""
+    """Joins the messages of a stream, which grpcurl takes as one JSON value after another, into a list."""
     plain = VARIABLE.sub(
         lambda variable: "0".ljust(len(variable[0])), body
     )  # valid within quotes and without
@@ -89,8 +89,8 @@ def _as_one_value(body: str, source: Command) -> str:
     return messages[0] if messages else "{}"
 
 
-def _parsed(words: Sequence[str]) -> tuple[list[tuple[str, str]], list[str]]:
-    """As Go reads flags: with one dash or two, and up to the first other word."""
+def _parse_flags(words: Sequence[str]) -> tuple[list[tuple[str, str]], list[str]]:
+    """Splits flags from the other words as Go does: with one dash or two, up to the first other word."""
     options, rest = [], list(words)
     while rest and rest[0].startswith("-"):
         name, equals, value = rest.pop(0).lstrip("-").partition("=")

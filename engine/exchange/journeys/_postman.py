@@ -15,8 +15,8 @@ from engine.errors import BadInput, Problem
 from engine.exchange.journeys import _postman_order as order
 from engine.exchange.journeys import _postman_scripts as scripts
 from engine.exchange.journeys import multipart
-from engine.exchange.journeys._postman_variables import Variables, word
-from engine.exchange.journeys.calls import FORM, READING, VARIABLE, Answer, Call, Paste, fields_of, parsed
+from engine.exchange.journeys._postman_variables import Variables, safe_name
+from engine.exchange.journeys.calls import FORM, READING, VARIABLE, Answer, Call, Paste, fields_of, parse_json
 from engine.formats.json_object import Json
 
 MAX_FOLDERS = 30  # within each other
@@ -25,27 +25,30 @@ _TYPES = {"json": "application/json", "xml": "application/xml", "html": "text/ht
 _IN_URL = "%/:?&=@+,;!$'()*[]{}~"  # Postman sends them as they are
 
 
-def is_one(data: Any) -> bool:
-    """Also for Postman's other exports, which `read` refuses by their name."""
+def is_own_format(data: Any) -> bool:
+    """Returns whether the data is any export of Postman, including those that `read` refuses."""
     found = data.get("collection", data) if isinstance(data, dict) else None
     marks = ({"info", "item"}, {"requests", "order"}, {"values", "name"})
     return isinstance(found, dict) and any(keys <= found.keys() for keys in marks)
 
 
 def read(data: Json, variables: Mapping[str, str]) -> Paste:
-    """In the order of Postman's runner. `variables` stand for its environment. Raises BadInput."""
+    """Reads a collection's calls in the order of Postman's runner. Raises BadInput.
+
+    `variables` stand for its environment.
+    """
     collection = data.get("collection", data)  # Postman's API wraps it
     if "item" not in collection:
         what = "environment" if "values" in collection else "collection of version 1"
         raise BadInput([Problem("", f"This is a Postman {what}. Export the collection as version 2.1.")])
     reader = _Reader(Variables(variables))
     try:
-        reader.run(list(reader.folder(collection, _Scope())))
+        reader.run(list(reader.walk_folder(collection, _Scope())))
     except (AttributeError, KeyError, TypeError, ValueError):  # any part may be missing or of another type
         raise BadInput(
             [Problem(reader.place, "This item is damaged. Export the collection again.")]
         ) from None
-    return reader.finished()
+    return reader.finish_paste()
 
 
 class _Script(NamedTuple):
@@ -83,17 +86,17 @@ class _Reader:
         self.secrets: set[str] = set()
         self._parsed = cache(_Script.parse)
 
-    def _within(self, outer: _Scope, item: Json, auth: Json | None) -> _Scope:
+    def _inner_scope(self, outer: _Scope, item: Json, auth: Json | None) -> _Scope:
         own = dict(_pairs(item.get("variable")))
         return _Scope(
             auth if auth and auth.get("type") != "inherit" else outer.auth,
             outer.declared | own if own else outer.declared,
-            (*outer.before, self._parsed(_script(item, "prerequest"))),
-            (*outer.after, self._parsed(_script(item, "test"))),
+            (*outer.before, self._parsed(_script_text(item, "prerequest"))),
+            (*outer.after, self._parsed(_script_text(item, "test"))),
         )
 
-    def folder(self, folder: Json, outer: _Scope) -> Iterator[_Item]:
-        scope = self._within(outer, folder, folder.get("auth"))
+    def walk_folder(self, folder: Json, outer: _Scope) -> Iterator[_Item]:
+        scope = self._inner_scope(outer, folder, folder.get("auth"))
         if len(scope.before) > MAX_FOLDERS:
             raise BadInput(
                 [Problem("", f"Folders are nested more than {MAX_FOLDERS} deep. Export a subfolder instead.")]
@@ -108,18 +111,18 @@ class _Reader:
             if item.get("disabled"):
                 self.paste.note(self.place, "Left out: disabled.")
             elif "item" in item:
-                yield from self.folder(item, scope)
+                yield from self.walk_folder(item, scope)
             else:
                 self.count += 1
                 given = item["request"]
                 request: Json = {"url": given} if isinstance(given, str) else given
-                yield _Item(self.place, item, request, self._within(scope, item, request.get("auth")))
+                yield _Item(self.place, item, request, self._inner_scope(scope, item, request.get("auth")))
 
     def run(self, items: list[_Item]) -> None:
-        reached, doubtful = order.reached([_stop(one) for one in items])
+        reached, doubtful = order.find_run_order([_stop(one) for one in items])
         for i in reached:
             self.place, self.scope = items[i].place, items[i].scope
-            self._item(items[i].item, items[i].request)
+            self._add_call(items[i].item, items[i].request)
         for i in doubtful:
             self.paste.note(
                 items[i].place,
@@ -128,8 +131,8 @@ class _Reader:
         for i in sorted({*range(len(items))}.difference(reached)):
             self.paste.note(items[i].place, "Left out: setNextRequest skips this request.")
 
-    def finished(self) -> Paste:
-        """An answer must have each value that is kept, so only those are kept that a later request sends."""
+    def finish_paste(self) -> Paste:
+        """Returns the calls, keeping only the values that a later request sends, as answers must have each."""
         needed: set[str] = set()
         secrets = sorted(
             (s for s in self.secrets if s and not VARIABLE.search(s)), key=lambda s: (-len(s), s)
@@ -144,7 +147,7 @@ class _Reader:
             self.paste.note(self.computed[name], f"A script computes {name}, and scripts are not executed.")
         return self.paste
 
-    def _item(self, item: Json, request: Json) -> None:
+    def _add_call(self, item: Json, request: Json) -> None:
         before, (*outer, tests) = self.scope.before, self.scope.after
         method = str(request.get("method") or "GET").upper()
         if not request.get("url"):
@@ -161,7 +164,9 @@ class _Reader:
             self.paste.note(
                 self.place, "A Postman script may skip this request. The journey always sends it."
             )
-        headers = {name: value for name, value in self._filled(_header_pairs(request.get("header"))) if name}
+        headers = {
+            name: value for name, value in self._fill_pairs(_header_pairs(request.get("header"))) if name
+        }
         url = self._url(request["url"])
         has_body = method not in ("GET", "HEAD") or item.get("protocolProfileBehavior", {}).get(
             "disableBodyPruning"
@@ -169,7 +174,7 @@ class _Reader:
         body, kind = self._body((has_body and request.get("body")) or {})
         if kind == multipart.CONTENT_TYPE or (kind and "content-type" not in map(str.lower, headers)):
             headers = _with_header(headers, "Content-Type", kind)
-        url, headers = self._authorized(url, headers)
+        url, headers = self._add_authorization(url, headers)
         answer = _example(item.get("response"))
         shown = answer.fields if answer else {}
         # A folder's script runs after each of its requests, and usually asks whether the answer has the value.
@@ -180,33 +185,33 @@ class _Reader:
         )
 
     def _assign(self, assignments: Mapping[str, scripts.Value | None]) -> dict[str, str]:
-        """Returns the variables that the answer gives."""
+        """Applies a script's assignments, and returns the variables that the answer gives."""
         for name, value in assignments.items():
             if value:
                 self.variables.assign(name, value, self.scope.declared)
             else:
-                self.computed[word(name)] = self.place
-        return {word(name): value.keep for name, value in assignments.items() if value and value.keep}
+                self.computed[safe_name(name)] = self.place
+        return {safe_name(name): value.keep for name, value in assignments.items() if value and value.keep}
 
     def _fill(self, text: str) -> str:
         return self.variables.fill(text, self.scope.declared)
 
-    def _filled(self, pairs: Iterator[tuple[str, str]]) -> list[tuple[str, str]]:
+    def _fill_pairs(self, pairs: Iterator[tuple[str, str]]) -> list[tuple[str, str]]:
         return [(self._fill(name), self._fill(value)) for name, value in pairs]
 
     def _url(self, url: str | Json) -> str:
-        """Postman sends the parts of a URL. Its `raw` text counts only without them."""
+        """Builds a URL from its parts, as Postman does. Its `raw` text counts only without them."""
         parts: Json = {"raw": url} if isinstance(url, str) else url
         text = str(parts.get("raw", "")).partition("#")[0]
         if host := parts.get("host"):
             scheme = f"{parts['protocol']}://" if parts.get("protocol") else ""
             port = f":{parts['port']}" if parts.get("port") else ""
-            path = _joined(parts.get("path") or "", "/").removeprefix("/")
+            path = _join_parts(parts.get("path") or "", "/").removeprefix("/")
             query = "&".join(
                 f"{name.replace('=', '%3D')}={value}".replace("&", "%26")
                 for name, value in _pairs(parts.get("query"))
             )
-            text = f"{scheme}{_joined(host, '.')}{port}"
+            text = f"{scheme}{_join_parts(host, '.')}{port}"
             if path:
                 text += f"/{path}"
             if query:
@@ -219,7 +224,7 @@ class _Reader:
         return origin + quote(text.removeprefix(origin), safe=_IN_URL)
 
     def _body(self, body: Json) -> tuple[str | None, str]:
-        """With the type that Postman gives it."""
+        """Returns a request's body, and the content type that Postman gives it."""
         mode = "" if body.get("disabled") else body.get("mode", "")
         content = body.get(mode)
         if not content:
@@ -231,7 +236,7 @@ class _Reader:
             kind = _TYPES.get("json" if is_json else language, "text/plain")
             return scripts.without_comments(text) if is_json else text, kind
         if mode == "urlencoded":
-            return urlencode(self._filled(_pairs(content)), safe="{}$"), FORM
+            return urlencode(self._fill_pairs(_pairs(content)), safe="{}$"), FORM
         if mode == "graphql":
             values = content.get("variables") or "{}"
             values = values if isinstance(values, str) else orjson.dumps(values).decode()
@@ -246,10 +251,12 @@ class _Reader:
         return SAMPLE_FILE, "application/octet-stream"
 
     def _form(self, parts: list[Json]) -> str:
-        body = multipart.body(self._filled(_pairs([part for part in parts if part.get("type") != "file"])))
+        body = multipart.body(
+            self._fill_pairs(_pairs([part for part in parts if part.get("type") != "file"]))
+        )
         for part in reversed(parts):
             if part.get("type") == "file" and part.get("src") and not part.get("disabled"):
-                name = re.split(r'[/\\"\r\n]', _joined(part["src"], "/"))[-1]
+                name = re.split(r'[/\\"\r\n]', _join_parts(part["src"], "/"))[-1]
                 kind = part.get("contentType") or mimetypes.guess_type(name)[0] or "application/octet-stream"
                 head = f'Content-Disposition: form-data; name="{part["key"]}"; filename="{name}"'
                 body = (
@@ -261,9 +268,9 @@ class _Reader:
                 )
         return body
 
-    def _authorized(self, url: str, headers: dict[str, str]) -> tuple[str, dict[str, str]]:
+    def _add_authorization(self, url: str, headers: dict[str, str]) -> tuple[str, dict[str, str]]:
         kind = self.scope.auth.get("type", "noauth")
-        given = dict(self._filled(_pairs(self.scope.auth.get(kind))))
+        given = dict(self._fill_pairs(_pairs(self.scope.auth.get(kind))))
         login = f"{given.get('username', '')}:{given.get('password', '')}"
         name, value = "Authorization", ""
         token = given.get("value" if kind == "apikey" else "token") or given.get("accessToken", "")
@@ -294,7 +301,7 @@ def _assignments(levels: Iterable[_Script]) -> dict[str, scripts.Value | None]:
 
 
 def _stop(one: _Item) -> order.Stop:
-    """The tests of a skipped request don't run."""
+    """Returns a request with the scripts that decide what runs next. A skipped one's tests don't run."""
     before = [script.flow for script in one.scope.before]
     after = [] if any(flow.skips for flow in before) else [script.flow for script in one.scope.after]
     return order.Stop(
@@ -303,7 +310,7 @@ def _stop(one: _Item) -> order.Stop:
 
 
 def _pairs(entries: list[Json] | Json | None) -> Iterator[tuple[str, str]]:
-    """Of the enabled entries. Version 2.0 has the settings of a login as a mapping."""
+    """Yields the name and value of each enabled entry. Version 2.0 has a login's settings as a mapping."""
     if isinstance(entries, dict):
         entries = [{"key": name, "value": value} for name, value in entries.items()]
     for entry in entries or ():
@@ -328,24 +335,26 @@ def _with_header(headers: dict[str, str], name: str, value: str) -> dict[str, st
     return {other: text for other, text in headers.items() if other.lower() != name.lower()} | {name: value}
 
 
-def _joined(parts: str | list[str | Json], between: str) -> str:
+def _join_parts(parts: str | list[str | Json], between: str) -> str:
     if isinstance(parts, str):
         return parts
     return between.join(part if isinstance(part, str) else part["value"] for part in parts)
 
 
-def _script(item: Json, when: str) -> str:
+def _script_text(item: Json, when: str) -> str:
     events = [
         event
         for event in item.get("event") or ()
         if event.get("listen") == when and not event.get("disabled")
     ]
-    return "".join(_joined((event.get("script") or {}).get("exec") or "", "\n") + "\n" for event in events)
+    return "".join(
+        _join_parts((event.get("script") or {}).get("exec") or "", "\n") + "\n" for event in events
+    )
 
 
 def _example(responses: list[Json] | None) -> Answer | None:
-    """The first saved answer that is a success."""
+    """Returns the first saved answer that is a success, or None."""
     for response in responses or ():
         if isinstance(response, dict) and str(response.get("code", "")).startswith("2"):
-            return Answer(int(response["code"]), fields_of(parsed(response.get("body"))))
+            return Answer(int(response["code"]), fields_of(parse_json(response.get("body"))))
     return None

@@ -29,33 +29,36 @@ _FUNCTIONS: dict[str, Callable[..., float]] = {
 }
 
 
-def drawn(expression: str, known: Callable[[str], str]) -> str:
-    """The middle of its range; "" for any other expression. `known` returns the text of a script's variable."""
+def sample_number(expression: str, known: Callable[[str], str]) -> str:
+    """Returns a middle value of an expression on random numbers or the clock, or "" for any other.
+
+    `known` returns the text of a script's variable.
+    """
     if not _DRAWS.search(expression):
         return ""
     try:
-        number = _number(ast.parse(_CLOCK.sub("Date.now()", expression), mode="eval").body, known)
+        number = _evaluate(ast.parse(_CLOCK.sub("Date.now()", expression), mode="eval").body, known)
         return str(int(number) if number == int(number) else round(number, 6))
     except (ArithmeticError, KeyError, RecursionError, SyntaxError, TypeError, ValueError):
         return ""
 
 
-def _number(node: ast.expr, known: Callable[[str], str]) -> float:
+def _evaluate(node: ast.expr, known: Callable[[str], str]) -> float:
     match node:
         case ast.Constant(value=int() | float() as value):
             return value
         case ast.Name(id=name):
             return float(known(name))
         case ast.UnaryOp(op=ast.USub() | ast.UAdd() as sign, operand=operand):
-            return _number(operand, known) * (-1 if isinstance(sign, ast.USub) else 1)
+            return _evaluate(operand, known) * (-1 if isinstance(sign, ast.USub) else 1)
         case ast.BinOp(left=left, op=sign, right=right):
-            return _OPERATORS[type(sign)](_number(left, known), _number(right, known))
+            return _OPERATORS[type(sign)](_evaluate(left, known), _evaluate(right, known))
         case ast.Call(func=ast.Attribute(value=inner, attr="toFixed" | "toString" as name), args=args):
             if name == "toString" and args:
                 raise ValueError("a text in another base")
-            return round(_number(inner, known), int(_number(args[0], known)) if args else 0)
+            return round(_evaluate(inner, known), int(_evaluate(args[0], known)) if args else 0)
         case ast.Call(func=function, args=args):
-            name, numbers = ast.unparse(function), [_number(argument, known) for argument in args]
+            name, numbers = ast.unparse(function), [_evaluate(argument, known) for argument in args]
             if re.search(r"random(int|num|between|$)", name, re.IGNORECASE) and 1 <= len(numbers) <= 2:
                 return math.ceil(sum(numbers) / 2)  # as `_.random(1, 5)`
             return _FUNCTIONS[name](*numbers)

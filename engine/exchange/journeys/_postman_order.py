@@ -35,6 +35,7 @@ class Stop(NamedTuple):
 
 
 def flow_of(script: str) -> Flow:
+    """Finds a script's calls of setNextRequest and skipRequest, and the conditions around them."""
     jumps, skips = list[Jump](), list[bool]()
     blocks: list[list[str]] = [[]]  # the keywords of the current statement, in each open block
     depths, previous = [0], ""  # of parentheses, likewise
@@ -58,18 +59,20 @@ def flow_of(script: str) -> Flow:
         elif token == "}" and len(blocks) > 1:
             blocks, depths = blocks[:-1], depths[:-1]
             blocks[-1] = blocks[-1] if depths[-1] else []
-        elif not depths[-1] and (token == ";" or (token == "\n" and not _goes_on(words, previous))):
+        elif not depths[-1] and (
+            token == ";" or (token == "\n" and not _statement_continues(words, previous))
+        ):
             blocks[-1] = [word for word in words if word == "case"]
         previous = previous if token == "\n" else token
     return Flow(tuple(jumps), any(skips), bool(skips))
 
 
-def _goes_on(words: Sequence[str], last: str) -> bool:
-    """Whether the statement continues in the next line, as after `if (…)`."""
+def _statement_continues(words: Sequence[str], last: str) -> bool:
+    """Returns whether the statement continues in the next line, as after `if (…)`."""
     return last in _CONDITIONS or (last == ")" and words[-1:] in (["if"], ["for"], ["while"]))
 
 
-def reached(stops: Sequence[Stop]) -> tuple[list[int], list[int]]:
+def find_run_order(stops: Sequence[Stop]) -> tuple[list[int], list[int]]:
     """Returns the positions in the order of one run without loops, and those of them with a doubtful jump."""
     places = {name: i for i, stop in enumerate(stops) for name in stop.names}
     order: dict[int, None] = {}

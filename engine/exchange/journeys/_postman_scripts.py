@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from engine.exchange.journeys._postman_numbers import drawn
+from engine.exchange.journeys._postman_numbers import sample_number
 from engine.exchange.journeys.calls import UNIQUE, identifier
 
 MAX_SCRIPT = 50_000  # characters that are read
@@ -52,12 +52,12 @@ def expected_statuses(script: str) -> set[int]:
 
 
 def assignments(script: str) -> dict[str, Value | None]:
-    """By the name of the variable; None where the script computes its value."""
+    """Returns the value of each variable that a script sets, or None where the script computes it."""
     script = without_comments(script[:MAX_SCRIPT])
     aliases: dict[str, Value | None] = {}
     found: dict[str, Value | None] = {}
     for statement in _STATEMENT.finditer(script):
-        value = _value(script[statement.end() : statement.end() + 500].lstrip(), aliases)
+        value = _parse_value(script[statement.end() : statement.end() + 500].lstrip(), aliases)
         if statement["variable"]:
             name = statement["variable"][1:-1]
             earlier = found.get(name)  # as in the other branch of an `if`
@@ -65,12 +65,12 @@ def assignments(script: str) -> dict[str, Value | None]:
         elif statement["alias"]:
             aliases[statement["alias"]] = value or aliases.get(statement["alias"])
         for field, alias in re.findall(r"([\w$]+)(?:\s*:\s*([\w$]+))?", statement["unpacked"] or ""):
-            aliases[alias or field] = _accessed(value, f".{field}")
+            aliases[alias or field] = _apply_accessors(value, f".{field}")
     return found
 
 
 def _parts(text: str, separators: tuple[str, ...]) -> Iterator[str]:
-    """The first expression in `text`, split at the separators outside of brackets."""
+    """Yields the first expression in `text`, split at the separators outside of brackets."""
     part, depth = "", 0
     for token in (found[0] for found in _TOKEN.finditer(text)):
         if token in ("(", "[", "{"):
@@ -87,25 +87,27 @@ def _parts(text: str, separators: tuple[str, ...]) -> Iterator[str]:
     yield part.strip()
 
 
-def _value(text: str, aliases: dict[str, Value | None]) -> Value | None:
-    choices = [_joined(choice, aliases) for choice in _parts(text, ("||", "??"))]
+def _parse_value(text: str, aliases: dict[str, Value | None]) -> Value | None:
+    choices = [_parse_concatenation(choice, aliases) for choice in _parts(text, ("||", "??"))]
     paths = [one.keep for one in choices if one and one.keep and not one.text and ":" not in one.keep]
     return Value(keep=" || ".join(paths)) if len(paths) > 1 else choices[0]
 
 
-def _joined(text: str, aliases: dict[str, Value | None]) -> Value | None:
-    """Texts that are added up, or stand in a template. Only the last may come from the answer."""
-    if number := drawn(text, lambda name: (alias := aliases[name] or Value()).number or alias.text):
+def _parse_concatenation(text: str, aliases: dict[str, Value | None]) -> Value | None:
+    """Parses texts that are added up or stand in a template. Only the last may come from the answer."""
+    if number := sample_number(text, lambda name: (alias := aliases[name] or Value()).number or alias.text):
         return Value(UNIQUE, number=number)
     terms: list[Value | None] = []
     for term in _parts(text, ("+",)):
         if term.startswith("`"):
             pieces = re.split(r"\$\{([^{}]*)\}", term[1:-1])
             terms += [
-                _term(piece, aliases) if i % 2 else Value(piece) for i, piece in enumerate(pieces) if piece
+                _parse_term(piece, aliases) if i % 2 else Value(piece)
+                for i, piece in enumerate(pieces)
+                if piece
             ]
         else:
-            terms.append(_term(term, aliases))
+            terms.append(_parse_term(term, aliases))
     known = [term for term in terms if term]
     if not known or len(known) < len(terms) or any(term.keep for term in known[:-1]):
         return None
@@ -113,7 +115,7 @@ def _joined(text: str, aliases: dict[str, Value | None]) -> Value | None:
     return Value(joined, known[-1].keep, "" if known[1:] else known[0].number)
 
 
-def _term(text: str, aliases: dict[str, Value | None]) -> Value | None:
+def _parse_term(text: str, aliases: dict[str, Value | None]) -> Value | None:
     if converted := _CONVERSION.fullmatch(text):
         text = converted[1] or converted[2] or ""
     if literal := _TEXT.fullmatch(text):
@@ -124,14 +126,14 @@ def _term(text: str, aliases: dict[str, Value | None]) -> Value | None:
         if named := pattern.fullmatch(text):
             return Value(keep=f"{source}:{named[1][1:-1]}")
     if body := _BODY.match(text):
-        return _accessed(Value(keep="@"), text[body.end() :])
+        return _apply_accessors(Value(keep="@"), text[body.end() :])
     if (alias := re.match(r"[\w$]+", text)) and aliases.get(alias[0]):
-        return _accessed(aliases[alias[0]], text[alias.end() :])
+        return _apply_accessors(aliases[alias[0]], text[alias.end() :])
     return Value(UNIQUE) if _RANDOM.search(text) and not _CHOICE.search(text) else None
 
 
-def _accessed(value: Value | None, rest: str) -> Value | None:
-    """`value` with fields and indexes after it, as in `.items[0].id`."""
+def _apply_accessors(value: Value | None, rest: str) -> Value | None:
+    """Extends a value's path by the fields and indexes in `rest`, as in `.items[0].id`."""
     if not rest or not value:
         return value
     if value.text or not value.keep or ":" in value.keep or _ACCESS.sub("", rest):

@@ -37,11 +37,11 @@ class Variables:
         self._filled = 0
 
     def assign(self, name: str, value: Value, declared: Mapping[str, str]) -> None:
-        """As a script does."""
+        """Sets a variable as a script does, with the variables in its text filled in."""
         self._set[name] = value._replace(text=self.fill(value.text, declared))
 
     def fill(self, text: str, declared: Mapping[str, str], depth: int = 0) -> str:
-        def filled(found: re.Match[str]) -> str:
+        def value_of(found: re.Match[str]) -> str:
             name = found[1]
             before, after = (
                 text[max(0, found.start() - 40) : found.start()],
@@ -50,7 +50,7 @@ class Variables:
             is_within = bool(re.search(r"[\w@.-]", before[-1:] + after[:1]))
             if name.startswith("$"):
                 return _dynamic(name[1:], is_within)
-            left = f"{{{{{word(name)}}}}}"
+            left = f"{{{{{safe_name(name)}}}}}"
             assigned = self._set.get(name)
             if assigned and assigned.number and not is_within:
                 value = assigned.number
@@ -67,26 +67,26 @@ class Variables:
                 )
             return value
 
-        return _VARIABLE.sub(filled, text)
+        return _VARIABLE.sub(value_of, text)
 
 
-def word(name: str) -> str:
-    """The name as a call may have it."""
+def safe_name(name: str) -> str:
+    """Returns a variable's name with only the characters that a call allows."""
     return re.sub(r"[^\w.-]", "_", name)
 
 
 def _as_asked(name: str) -> str:
-    """The name in the message about a missing value."""
+    """Returns a variable's name as the message about a missing value spells it."""
     return re.sub(r"\W", "_", name).lower()
 
 
 def _is_bare(before: str, after: str) -> bool:
-    """Whether a variable is a value of JSON without quotes, where a random text can't stand."""
+    """Returns whether a variable is a JSON value without quotes, where a random text can't stand."""
     return bool(re.search(r'"\s*:[\s\[]*$', before) and re.match(r"\s*[,}\]]", after))
 
 
 def _dynamic(name: str, is_within: bool) -> str:
-    """A number within a longer text is there to make that text unique."""
+    """Returns a value for a dynamic variable such as `$guid`. A number within a text makes that unique."""
     now = datetime.now(UTC)
     if name in ("timestamp", "randomInt") and is_within:
         return UNIQUE

@@ -67,7 +67,7 @@ class Call:
 
     @classmethod
     def from_dict(cls, data: Json) -> "Call":
-        """The inverse of `dataclasses.asdict`."""
+        """Builds a call from the output of `dataclasses.asdict`."""
         return cls(**data | {"answer": data["answer"] and Answer(**data["answer"])})
 
     @property
@@ -76,19 +76,19 @@ class Call:
 
     @property
     def adds_to_collection(self) -> bool:
-        """Whether an operation of an OpenAPI document creates something. A PUT does unless its path ends in an id."""
+        """Returns whether an OpenAPI operation creates something. A PUT does unless its path ends in an id."""
         return self.method == "POST" or (
             self.method == "PUT" and not self.path.partition("?")[0].rstrip("/").endswith("}}")
         )
 
     @property
     def origin(self) -> str:
-        """`https://host:8443`, a variable that stands for it, or nothing."""
+        """Returns the URL's origin, such as `https://host:8443`, a variable that stands for it, or ""."""
         return match[0] if (match := _ORIGIN.match(self.url)) else ""
 
     @property
     def path(self) -> str:
-        """With the query."""
+        """Returns the URL's path, with its query."""
         rest = self.url.removeprefix(self.origin)
         return rest if rest.startswith("/") else f"/{rest}"
 
@@ -112,8 +112,8 @@ class Paste:
         self.notes.append(Problem(place, message))
 
 
-def parsed(body: str | bytes | None) -> Any:
-    """The value of a JSON text; None for any other."""
+def parse_json(body: str | bytes | None) -> Any:
+    """Returns the value of a JSON text, or None for any other text."""
     try:
         return orjson.loads(body or "")
     except orjson.JSONDecodeError:
@@ -121,7 +121,7 @@ def parsed(body: str | bytes | None) -> Any:
 
 
 def fields_of(data: Any) -> dict[str, str]:
-    """The texts and numbers in JSON data by their JMESPath expressions, such as `items[0].id`; the nearest first."""
+    """Returns the texts and numbers in JSON data by their paths, such as `items[0].id`, the nearest first."""
     return {path: str(value) for path, value in typed_fields(data).items()}
 
 
@@ -138,15 +138,15 @@ def typed_fields(data: Any) -> dict[str, str | int]:
 
 
 def identifier(name: str) -> str:
-    """The key of a mapping in JMESPath."""
+    """Returns a mapping's key as JMESPath writes it, in quotes if needed."""
     return name if re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name) else orjson.dumps(name).decode()
 
 
 def words_of(name: str) -> list[str]:
-    """`author` and `id` for `authorId` and for `AUTHOR_ID`."""
+    """Splits a name into lowercase words: `author` and `id` for `authorId` and for `AUTHOR_ID`."""
     return [word.lower() for word in re.findall(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])", name)]
 
 
 def field_name(path: str) -> str:
-    """`id` for `items[0].id`, and `tags` for `tags[1]`."""
+    """Returns the last field of a path: `id` for `items[0].id`, and `tags` for `tags[1]`."""
     return re.sub(r"(?:\[\d*\])+$", "", path).rpartition(".")[2].strip('"')

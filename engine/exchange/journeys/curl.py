@@ -42,12 +42,12 @@ SAME_REQUEST = {  # what the service gets is the same without them
 _JQ_PATH = re.compile(r"(?:\.[A-Za-z_]\w*|\.?\[\d+\])+")
 
 
-def is_one(text: str) -> bool:
+def has_curl_command(text: str) -> bool:
     return bool(re.search(r"\b(?:grp)?curl(?:\.exe)?\s", text, re.IGNORECASE))
 
 
 def read(text: str) -> Paste:
-    """Raises BadInput for a command that is cut off, or whose request can't be known from the text."""
+    """Reads the curl commands in a text. Raises BadInput for one that is cut off or whose request is unclear."""
     paste, found = Paste("curl"), commands(text)
     for source in found:
         words = source.words[1:] if source.words[0] in ("sudo", "time") else source.words
@@ -68,9 +68,9 @@ class _Command:
         self.query: list[str] = []
         self.parts: list[tuple[str, str]] = []
         self.files: list[tuple[str, str]] = []
-        self.options, self.urls = self._parsed(words)
+        self.options, self.urls = self._parse_options(words)
 
-    def _parsed(self, words: list[str]) -> tuple[list[tuple[str, str]], list[str]]:
+    def _parse_options(self, words: list[str]) -> tuple[list[tuple[str, str]], list[str]]:
         short = "".join(f"{letter}:" if name in WITH_VALUE else letter for letter, name in SHORT.items())
         flags = {word[2:] for word in words if re.fullmatch(r"--\w[\w.-]*", word)} - WITH_VALUE
         try:
@@ -84,7 +84,7 @@ class _Command:
 
     def calls(self) -> list[Call]:
         for name, value in self.options:
-            self._take(name, value)
+            self._apply_option(name, value)
         if not self.urls:
             raise self._refusal("The curl command has no URL. Paste the whole command.")
         if stray := [url for url in self.urls if not re.match(r"\w+://|\{\{|[\w.\[\]:@-]+(?:[/?]|$)", url)]:
@@ -96,29 +96,31 @@ class _Command:
         tls = (
             {"verify": False} if "insecure" in given else {"ca": given["cacert"]} if "cacert" in given else {}
         )
-        call = Call(self.place, method.upper(), "", self.headers, body, gives=self._gives(), tls=tls)
+        call = Call(
+            self.place, method.upper(), "", self.headers, body, gives=self._captured_variables(), tls=tls
+        )
         return [replace(call, url=self._url(url)) for url in self.urls]
 
-    def _take(self, name: str, value: str) -> None:
+    def _apply_option(self, name: str, value: str) -> None:
         if name == "header":
-            self._header(value)
+            self._add_header(value)
         elif name in DATA:
-            self.data.append(self._data(name, value))
+            self.data.append(self._data_text(name, value))
         elif name == "url":
             self.urls.append(value)
         elif name == "url-query":
-            self.query.append(self._data("data-urlencode", value))
+            self.query.append(self._data_text("data-urlencode", value))
         elif name in ("form", "form-string"):
-            self._part(value, literal=name == "form-string")
+            self._add_form_part(value, literal=name == "form-string")
         elif name in AS_HEADER:
             self.headers[AS_HEADER[name]] = value
         elif name == "user":
-            self._login(value)
+            self._add_basic_login(value)
         elif name == "oauth2-bearer":
             self.headers["Authorization"] = f"Bearer {value}"
         elif name == "cookie":
             if "=" in value:  # or else it names a file of cookies, as a journey keeps them anyway
-                self._header(f"Cookie: {value}")
+                self._add_header(f"Cookie: {value}")
         elif name in ("upload-file", "config"):
             raise self._refusal(f"--{name} reads a file. Write its content into the command.")
         elif name in OF_THE_CONNECTION:
@@ -126,7 +128,7 @@ class _Command:
         elif name not in (*SAME_REQUEST, "request", "head", "get", "cacert", "insecure"):
             self.paste.note(self.place, f"--{name} is left out.")
 
-    def _header(self, line: str) -> None:
+    def _add_header(self, line: str) -> None:
         name, colon, value = map(str.strip, line.partition(":"))
         if not colon and not name.endswith(";"):
             raise self._refusal("A header is not written as “Name: value”. Correct it.")
@@ -135,7 +137,7 @@ class _Command:
             between = "; " if name.lower() == "cookie" else ", "
             self.headers[name] = between.join(filter(None, (self.headers.get(name), value)))
 
-    def _login(self, login: str) -> None:
+    def _add_basic_login(self, login: str) -> None:
         if VARIABLE.search(login) or ":" not in login:
             self.paste.note(
                 self.place, "--user has no password. Enter the login in the service's connection."
@@ -145,7 +147,7 @@ class _Command:
                 f"Basic {base64.b64encode(login.encode(errors='replace')).decode()}"
             )
 
-    def _data(self, option: str, value: str) -> str:
+    def _data_text(self, option: str, value: str) -> str:
         if option == "data-urlencode" and not re.match(r"[^=]*@", value):
             name, equals, content = value.partition("=") if "=" in value else ("", "", value)
             quoted = quote_plus(content, safe="{}$" if VARIABLE.search(content) else "")
@@ -158,7 +160,7 @@ class _Command:
             f"--{option} reads the file {value.partition('@')[2]}. Write its content into the command."
         )
 
-    def _part(self, part: str, *, literal: bool) -> None:
+    def _add_form_part(self, part: str, *, literal: bool) -> None:
         name, _, value = part.partition("=")
         if not literal and value.startswith("@"):
             self.files.append((name, re.split(r"[/\\]", value[1:].partition(";")[0].strip('"'))[-1]))
@@ -192,8 +194,8 @@ class _Command:
         query = quote("&".join(self.query), safe="%&=+{}$,:/@")
         return url + ("&" if "?" in url else "?") + query if query else url
 
-    def _gives(self) -> dict[str, str]:
-        """The variable in `TOKEN=$(curl … | jq -r .token)`, whose path is JMESPath too."""
+    def _captured_variables(self) -> dict[str, str]:
+        """Returns the variable and path in `TOKEN=$(curl … | jq -r .token)`. That path is JMESPath too."""
         piped = self.source.piped
         if not self.source.into or not piped or piped.words[0] != "jq":
             return {}

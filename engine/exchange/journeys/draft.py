@@ -55,13 +55,13 @@ class Value(NamedTuple):
 Change = Callable[[Value], str | None]  # the new text; None to leave it
 
 
-def spelling(text: str) -> str:
-    """The same for `My page`, `my-page` and `My_page`."""
+def normalize_spelling(text: str) -> str:
+    """Returns the same text for `My page`, `my-page` and `My_page`."""
     return re.sub(r"[\W_]+", " ", text).strip().casefold()
 
 
 def is_structured(text: str) -> bool:
-    """Whether the text is GraphQL, JSON or XML, which have values of their own."""
+    """Returns whether the text is GraphQL, JSON or XML, which have values of their own."""
     return bool(_STRUCTURED.match(text) or _OPERATION.match(text))
 
 
@@ -92,7 +92,7 @@ class Draft:
 
     @classmethod
     def from_document(cls, request: Json) -> "Draft":
-        """The inverse of `document`. Secrets stay sealed."""
+        """Builds a draft from a journey's request, as `document` returns it. Secrets stay sealed."""
         rest = dict(request)
         method = next(method for method in METHODS if method in rest)
         call = Call("", method.upper(), rest.pop(method))
@@ -105,12 +105,14 @@ class Draft:
 
     @property
     def line(self) -> str:
-        """`POST /orders`, without its query."""
-        return f"{self.call.method} {self.call.masked(templates.shown(self.path.partition('?')[0]))[:80]}"
+        """Returns the method and path, as in `POST /orders`, without the query."""
+        return (
+            f"{self.call.method} {self.call.masked(templates.hide_secrets(self.path.partition('?')[0]))[:80]}"
+        )
 
     @property
     def operation(self) -> str:
-        """`query` or `mutation` for a request of GraphQL; "" for any other."""
+        """Returns `query` or `mutation` for a GraphQL request, and "" for any other."""
         values = {value.name: value.text for value in self.values()}
         text = values.get("query") or (
             values.get("", "") if "graphql" in self.call.header("content-type") else ""
@@ -123,7 +125,7 @@ class Draft:
 
     @property
     def writes(self) -> bool:
-        """Whether it changes data. Some protocols also read by POST."""
+        """Returns whether the request changes data. Some protocols also read by POST."""
         is_get = isinstance(self.body, dict) and self.body.get("_method") == "GET"
         return self.call.changes_data and not is_get and self.operation != "query"
 
@@ -142,7 +144,7 @@ class Draft:
 
     @property
     def resource(self) -> str:
-        """The path without its query and its last slash."""
+        """Returns the path without its query and its last slash."""
         return self.path.partition("?")[0].rstrip("/")
 
     def values(self) -> list[Value]:
@@ -154,9 +156,11 @@ class Draft:
         self.rewrite(lambda value: text if value == old else None)
 
     def rewrite(self, change: Change) -> None:
+        """Calls `change` for each value in the path, query, headers and body, and applies its result."""
+
         def in_url(value: Value, written: str) -> str:
-            new = _changed(value.text, value.where, value.name, change)
-            return written if new == value.text else _quoted(new)
+            new = _rewrite_values(value.text, value.where, value.name, change)
+            return written if new == value.text else _quote_for_url(new)
 
         def in_path(name: str, part: str) -> str:
             stem = re.sub(r"\.(json|xml|html?|js|pdf|csv|txt)$", "", part)
@@ -171,14 +175,16 @@ class Draft:
         parts = path.split("/")
         parts = [in_path(name, part) for name, part in zip(["", *parts], parts, strict=False)]
         self.path = "/".join(parts) + mark + re.sub(r"(?<![^&])([^&=]+)=([^&]*)", in_query, query)
-        self.headers = {name: _changed(text, "header", name, change) for name, text in self.headers.items()}
+        self.headers = {
+            name: _rewrite_values(text, "header", name, change) for name, text in self.headers.items()
+        }
         if self.kind == "multipart":
-            self.body = {name: _changed_part(part, name, change) for name, part in self.body.items()}
+            self.body = {name: _rewrite_part(part, name, change) for name, part in self.body.items()}
         elif self.kind != "base64":
-            self.body = _changed(self.body, "body", "", change)
+            self.body = _rewrite_values(self.body, "body", "", change)
 
     def document(self, known: list[str]) -> Json:
-        """As a journey has it, with its secrets sealed. `known` are the names of its placeholders."""
+        """Returns the request as a journey has it, with sealed secrets. `known` names its placeholders."""
         self.rewrite(self._sealed_login)
         headers = {name: templates.sealed_header(name, text, known) for name, text in self.headers.items()}
         body: Json = {}
@@ -187,7 +193,7 @@ class Draft:
         elif self.kind == "body":
             body["body"] = templates.sealed_body(self.body, known)
         elif self.kind == "multipart":
-            body["multipart"] = file_bodies.sealed(self.body, known)
+            body["multipart"] = file_bodies.seal_parts(self.body, known)
         elif self.kind:
             body[self.kind] = templates.sealed_fields(self.body, known)
         named = {"service": self.service, "headers": headers}
@@ -218,14 +224,16 @@ class Draft:
         return None if text == value.text else text
 
 
-def _quoted(text: str) -> str:
-    """Escaped for a URL, except for placeholders and variables."""
+def _quote_for_url(text: str) -> str:
+    """Escapes text for a URL, except for placeholders and variables."""
     parts = re.split(r"(\{\{[\w$.-]+\}\}|\{[\w:=-]+\})", text)
     return "".join(part if i % 2 else quote(part, safe="$@:") for i, part in enumerate(parts))
 
 
 def page_headers(call: Call) -> dict[str, str]:
-    """Origin and Referer, which checks against CSRF need.
+    """Returns the call's Origin and Referer, which checks against CSRF need.
+
+    Those of the call's own site become paths, before which a journey sends the address of the node.
 
     Those of the call's own site become paths, before which a journey sends the address of the node.
     """
@@ -240,7 +248,7 @@ def page_headers(call: Call) -> dict[str, str]:
 
 
 def _plain_start(path: str, call: Call) -> str:
-    """The path up to its first part that may be a secret, or is a variable."""
+    """Returns the path up to its first part that may be a secret, or is a variable."""
     parts, masked = path.split("/")[1:], call.masked(path).split("/")[1:]
     for i, (part, shown) in enumerate(zip_longest(parts, masked, fillvalue="")):
         is_token = len(part) >= _MIN_PATH_TOKEN and is_random(unquote(part))
@@ -250,7 +258,7 @@ def _plain_start(path: str, call: Call) -> str:
 
 
 def _body(call: Call) -> tuple[str, Any]:
-    """Its kind, and its fields or its text. JSON stays JSON under curl's default type, which is then kept."""
+    """Returns a body's kind, and its fields or text. JSON stays JSON under curl's default type, which is kept."""
     if not call.body:
         return "", None
     kind = call.header("content-type")
@@ -271,7 +279,7 @@ def _body(call: Call) -> tuple[str, Any]:
 
 
 def _json(call: Call) -> Any:
-    """None for a body that is no JSON. Raises BadInput for one that nests too deeply."""
+    """Parses the call's body, or returns None if it is not JSON. Raises BadInput if it nests too deeply."""
     try:
         data = orjson.loads(
             _BARE_VARIABLE.sub(
@@ -287,11 +295,11 @@ def _json(call: Call) -> Any:
     return data
 
 
-def _changed(data: Any, where: str, name: str, change: Change) -> Any:
+def _rewrite_values(data: Any, where: str, name: str, change: Change) -> Any:
     if isinstance(data, dict):
-        return {key: _changed(part, where, key, change) for key, part in data.items()}
+        return {key: _rewrite_values(part, where, key, change) for key, part in data.items()}
     if isinstance(data, list):
-        return [_changed(part, where, name, change) for part in data]
+        return [_rewrite_values(part, where, name, change) for part in data]
     if isinstance(data, bool) or not isinstance(data, str | int):
         return data
     is_text = isinstance(data, str) and not data.startswith(_BARE + "{{")
@@ -299,33 +307,35 @@ def _changed(data: Any, where: str, name: str, change: Change) -> Any:
         new := change(Value(where, name, str(data) if is_text else str(data).lstrip(_BARE), is_text))
     ) is not None:
         return new
-    return _changed_within(data, change) if isinstance(data, str) and is_structured(data) else data
+    return _rewrite_inner_values(data, change) if isinstance(data, str) and is_structured(data) else data
 
 
-def _changed_within(text: str, change: Change) -> str:
-    def changed(found: re.Match[str]) -> str:
+def _rewrite_inner_values(text: str, change: Change) -> str:
+    def rewrite_match(found: re.Match[str]) -> str:
         group = found.lastindex or 0
         new = change(Value("body", found[1] or found[4], found[group], group != 3))
         start, end = (position - found.start() for position in found.span(group))
         return found[0] if new is None else found[0][:start] + new + found[0][end:]
 
-    return _INNER.sub(changed, text)
+    return _INNER.sub(rewrite_match, text)
 
 
-def _changed_part(part: Any, name: str, change: Change) -> Any:
-    """Of a file, only the name is a value."""
+def _rewrite_part(part: Any, name: str, change: Change) -> Any:
+    """Rewrites the values in one part of a multipart body. Of a file, only the name is a value."""
     if isinstance(part, list):
-        return [_changed_part(one, name, change) for one in part]
+        return [_rewrite_part(one, name, change) for one in part]
     if not isinstance(part, dict):
-        return _changed(part, "body", name, change)
+        return _rewrite_values(part, "body", name, change)
     key = "filename" if "filename" in part else "text"
     return part | (
-        {key: _changed(part[key], "body", name if key == "text" else key, change)} if key in part else {}
+        {key: _rewrite_values(part[key], "body", name if key == "text" else key, change)}
+        if key in part
+        else {}
     )
 
 
 def _is_named_by_hash(call: Call, raw: bytes) -> bool:
-    """Such a body must be sent byte for byte."""
+    """Returns whether the URL or a header has the body's hash, so that it must be sent byte for byte."""
     around = " ".join([unquote(call.url), *call.headers.values()])
     digests = (hashlib.new(name, raw, usedforsecurity=False).digest() for name in ("sha256", "sha1", "md5"))
     return any(digest.hex() in around or base64.b64encode(digest).decode() in around for digest in digests)

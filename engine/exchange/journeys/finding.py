@@ -16,7 +16,10 @@ CONNECTIONS = 4
 
 
 async def operations_of(service: Target) -> Paste:
-    """Raises Unreachable where none is found, and Refused where the service takes no requests."""
+    """Fetches and reads the service's OpenAPI document.
+
+    Raises Unreachable if none is found, and Refused if the service takes no requests.
+    """
     sites = Sites([service], CONNECTIONS)
     context, failures = Context(sites, service.name, TIMEOUT), []
     try:

@@ -36,12 +36,14 @@ _STATIC_PATH = re.compile(
 )
 
 
-def is_one(data: Any) -> bool:
+def is_own_format(data: Any) -> bool:
     return isinstance(data, dict) and isinstance(data.get("log"), dict) and "entries" in data["log"]
 
 
 def read(data: Json) -> Paste:
-    """Without static assets, failed requests and what the browser sent on its own, which its notes count.
+    """Returns the calls of a HAR file. Raises BadInput.
+
+    Static assets, failed requests and what the browser sent on its own are only counted in its notes.
 
     Raises BadInput.
     """
@@ -49,7 +51,7 @@ def read(data: Json) -> Paste:
 
 
 def entries_of(data: Json) -> list[tuple[Json, Recorded]]:
-    """In the order in which their requests began, which need not be that of the file. Raises BadInput."""
+    """Returns the entries in the order in which their requests began, not that of the file. Raises BadInput."""
     found, began = list[tuple[float, Json, Recorded]](), 0.0
     entries = data["log"]["entries"]
     for i, entry in enumerate(entries if isinstance(entries, list) else (), 1):
@@ -76,11 +78,11 @@ def paste_of(recorded: list[Recorded]) -> Paste:
     paste.calls = recorded_answers.calls(recorded)
     for reason in dict.fromkeys(one.skipped for one in recorded if one.skipped not in ("", noise.FOLLOWED)):
         calls = [one.call for one in recorded if one.skipped == reason]
-        paste.note("", f"Skipped {count(len(calls), reason)}: {listed(calls)}.")
+        paste.note("", f"Skipped {count(len(calls), reason)}: {list_paths(calls)}.")
     return paste
 
 
-def listed(calls: list[Call]) -> str:
+def list_paths(calls: list[Call]) -> str:
     paths = list(
         dict.fromkeys(
             call.masked(call.path if call.origin else call.url).partition("?")[0][:60] for call in calls
@@ -150,7 +152,7 @@ def _call(entry: Json, place: str) -> Call:
 
 
 def _is_bytewise(request: Json, kind: str) -> bool:
-    """Whether the body has one character for each byte, as Firefox saves one that is no text."""
+    """Returns whether the body has one character for each byte, as Firefox saves one that is not text."""
     text = (request.get("postData") or {}).get("text")
     if (
         not isinstance(text, str)

@@ -11,7 +11,7 @@ from engine.exchange.journeys.schemas import FILLER
 from engine.journeys import BUILT_IN, PLACEHOLDERS
 from engine.journeys.keeping import cookie_values
 from engine.journeys.recording.answers.recorded import TOKEN
-from engine.journeys.recording.answers.reply import is_random, varies
+from engine.journeys.recording.answers.reply import is_random, looks_like_id
 from engine.journeys.templates import PLACEHOLDER, is_secret_field
 from engine.records.causes import Cause, Reason
 
@@ -49,7 +49,7 @@ def kind_of(name: str) -> str:
 
 
 def path_of(name: str, fields: Mapping[str, str]) -> str:
-    """The field of an answer that most likely is the value called `name`; "" if none is."""
+    """Returns the field of an answer that most likely is the value called `name`, or "" if none is."""
     ranked = (re.sub(r"[\W_]+", ".?", name), *_RANKED[kind_of(name)])
     return next(
         (path for words in ranked for path in fields if re.fullmatch(words, field_name(path), re.IGNORECASE)),
@@ -58,15 +58,15 @@ def path_of(name: str, fields: Mapping[str, str]) -> str:
 
 
 def link(drafts: Sequence[Draft], login: Draft | None, paste: Paste) -> list[str]:
-    """Replaces those values, and all variables, by placeholders. Returns the ones that a person must fill."""
+    """Replaces values from earlier answers, and all variables, by placeholders. Returns those left to fill."""
     linker = _Linker(login, paste)
     for draft in drafts:
-        linker.take(draft)
+        linker.link_request(draft)
     return linker.missing
 
 
 def form_page(draft: Draft) -> Draft | None:
-    """A request for the page that gives the CSRF token of a request: its Referer, or else its own URL."""
+    """Returns a GET of the page that gives a request its CSRF token: its Referer, or else its own URL."""
     call, referer = draft.call, draft.call.header("referer")
     places = {value.where for value in draft.values() if CSRF.search(value.name)}
     is_own = referer.startswith(f"{call.origin}/") and draft.writes
@@ -93,13 +93,12 @@ def keep(source: Draft, name: str, expression: str, drafts: Sequence[Draft]) -> 
     return f"{{{name}}}"
 
 
-def is_open(value: Value) -> bool:
-    """Whether the value may come from an answer."""
+def may_come_from_answer(value: Value) -> bool:
     return bool(value.text) and not (value.where == "header" and value.name.lower() in _OF_THE_PROTOCOL)
 
 
 def scheme_of(value: Value) -> str:
-    """`Bearer ` of such a header."""
+    """Returns the scheme at the start of a header's value, such as `Bearer `, or ""."""
     found = _SCHEME.match(value.text)
     return found[0] if found and value.where == "header" else ""
 
@@ -118,8 +117,8 @@ class _Linker:
         self.answered: dict[str, list[tuple[Draft, str]]] = {}  # where each value was seen, the latest first
         self.ids: dict[str, str] = {}  # the placeholders of the ids whose place is a guess
 
-    def take(self, draft: Draft) -> None:
-        draft.rewrite(lambda value: self._typed(draft, value, self._linked(draft, value)))
+    def link_request(self, draft: Draft) -> None:
+        draft.rewrite(lambda value: self._convert_json_type(draft, value, self._link_value(draft, value)))
         self.sent.update(draft.values())
         self._drop_cookies(draft)
         self._add_token(draft)
@@ -142,23 +141,34 @@ class _Linker:
         fields = source.call.answer.fields if source.call.answer else {}
         return self._keep(source, name, path_of(name, fields) or GUESSES[kind_of(name)])
 
-    def _linked(self, draft: Draft, value: Value) -> str | None:
+    def _link_value(self, draft: Draft, value: Value) -> str | None:
+        """Returns the value's text with placeholders for what earlier answers gave, or None if they gave nothing."""
         if VARIABLE.search(value.text):
-            return VARIABLE.sub(lambda found: self._variable(draft, value, found[0], found[1]), value.text)
-        if not is_open(value) or value in draft.passwords or value.text in draft.call.creates:
+            return VARIABLE.sub(
+                lambda found: self._link_variable(draft, value, found[0], found[1]), value.text
+            )
+        if not may_come_from_answer(value) or value in draft.passwords or value.text in draft.call.creates:
             return None
         scheme = scheme_of(value)
         whole = value._replace(text=value.text.removeprefix(scheme))
-        for find in (self._hidden, self._made, self._repeated, self._of_cookie, self._csrf, self._usual):
+        for find in (
+            self._link_hidden_field,
+            self._link_created_id,
+            self._link_repeated_value,
+            self._link_cookie_copy,
+            self._link_csrf_token,
+            self._link_by_convention,
+        ):
             if kept := find(draft, whole):
                 return scheme + kept
         within = TOKEN.sub(
-            lambda found: self._repeated(draft, value._replace(text=found[0])) or found[0], value.text
+            lambda found: self._link_repeated_value(draft, value._replace(text=found[0])) or found[0],
+            value.text,
         )
         return within if within != value.text else None
 
-    def _typed(self, draft: Draft, value: Value, new: str | None) -> str | None:
-        """In JSON, a placeholder has the type of its value. Converts that where the request has the other type."""
+    def _convert_json_type(self, draft: Draft, value: Value, new: str | None) -> str | None:
+        """Converts a kept value between text and number if the request's JSON has the other type."""
         whole = PLACEHOLDER.fullmatch(new or "") if draft.kind == "json" and value.where == "body" else None
         source = whole and next((one for one in self.earlier if whole[1] in one.keep), None)
         if not (whole and source) or ":" in (path := source.keep[whole[1]]) or path in GUESSES.values():
@@ -176,8 +186,8 @@ class _Linker:
             return self._keep(source, f"{whole[1]}_text", f"{kept} && to_string({path})")
         return self._keep(source, f"{whole[1]}_number", f"to_number({path})")
 
-    def _hidden(self, draft: Draft, value: Value) -> str | None:
-        """A hidden field, unless it is a plain word such as `patch`."""
+    def _link_hidden_field(self, draft: Draft, value: Value) -> str | None:
+        """Returns a placeholder for a form's hidden field, unless it is a plain word such as `patch`."""
         expression, text = f"input:{value.name}", value.text
         source = next((one for one, kept in self.answered.get(text, ()) if kept == expression), None)
         is_made = re.search(r"\d", text) or re.fullmatch(r"[\w+/=-]{12,}", text) or is_random(text)
@@ -189,8 +199,8 @@ class _Linker:
             return self._keep(source, value.name, expression)
         return None
 
-    def _made(self, draft: Draft, value: Value) -> str | None:
-        """The id of what an earlier request has made. A short one counts only where the names agree."""
+    def _link_created_id(self, draft: Draft, value: Value) -> str | None:
+        """Returns a placeholder for the id of what an earlier request created. A short id needs matching names."""
         found = []
         for source, expression in self.answered.get(value.text, ()):
             is_url, is_link = expression.startswith("url:"), expression.startswith("regex:")
@@ -201,7 +211,9 @@ class _Linker:
             else:
                 is_made = source.writes and (source is not self.login if is_url else "[" not in expression)
             is_below = (
-                value.where == "path" and source.resource.endswith(f"/{value.name}") and varies(value.text)
+                value.where == "path"
+                and source.resource.endswith(f"/{value.name}")
+                and looks_like_id(value.text)
             )
             if not (is_made and (_is_id(name) or is_below)):
                 continue
@@ -210,7 +222,7 @@ class _Linker:
                 words and words in re.sub(r"[\W_]", "", f"{source.resource}{expression}".lower())
             )
             may_be_id = value.where == "path" or _is_id(value.name)
-            is_plain = is_url and not varies(value.text)
+            is_plain = is_url and not looks_like_id(value.text)
             if may_be_id and not is_plain and (agrees or (len(value.text) > 1 and value not in self.sent)):
                 found.append(
                     (not (agrees and _is_id(name)), is_link, expression.count("."), source, name, expression)
@@ -220,8 +232,8 @@ class _Linker:
         *_, source, name, expression = min(found, key=lambda one: (*one[:2], one[2] > 1))
         return self._keep(source, name, expression)
 
-    def _repeated(self, draft: Draft, value: Value) -> str | None:
-        """A value that can't be equal by accident, or a version that goes back under its name."""
+    def _link_repeated_value(self, draft: Draft, value: Value) -> str | None:
+        """Returns a placeholder for a value that can't be equal by accident, or a version that is sent back."""
         text, found = value.text, []
         for source, expression in self.answered.get(text, ()):
             kind, _, rest = expression.partition(":")
@@ -246,16 +258,16 @@ class _Linker:
         _, source, name, expression = min(found, key=lambda one: one[0])
         return self._keep(source, name, _own_entry(source, expression))
 
-    def _of_cookie(self, draft: Draft, value: Value) -> str | None:
-        """A value that a script copied from a cookie."""
+    def _link_cookie_copy(self, draft: Draft, value: Value) -> str | None:
+        """Returns a placeholder for a value that a script copied from a cookie."""
         if not (self.earlier and self.login and (is_random(value.text) or CSRF.search(value.name))):
             return None
         cookies = cookie_values(draft.call.header("cookie"))
         name = next((name for name, text in cookies.items() if value.text in (text, unquote(text))), None)
         return name and self._keep(self.earlier[-1], "csrf" if CSRF.search(name) else name, f"cookie:{name}")
 
-    def _csrf(self, draft: Draft, value: Value) -> str | None:
-        """Where the answers or their cookies were not recorded, its place is a guess."""
+    def _link_csrf_token(self, draft: Draft, value: Value) -> str | None:
+        """Returns a placeholder for a CSRF token, whose source is a guess if the answers were not recorded."""
         if not CSRF.search(value.name) or not self.earlier or value.where == "path":
             return None
         pages = [other for other in self.earlier if other.call.method == "GET"]
@@ -267,8 +279,8 @@ class _Linker:
         usual = "csrftoken" if value.name.lower() == "x-csrftoken" else "XSRF-TOKEN"
         return self._keep(self.earlier[-1], "csrf", f"cookie:{next(iter(cookies), usual)}")
 
-    def _usual(self, draft: Draft, value: Value) -> str | None:
-        """Without answers: the token after a login, and the id in `/orders/17` after `POST /orders`."""
+    def _link_by_convention(self, draft: Draft, value: Value) -> str | None:
+        """Guesses sources without answers: the token after a login, and the id in `/orders/17` after a POST."""
         text, login = value.text, self.login
         if value.where == "header" and _LOGIN_HEADER.fullmatch(value.name) and " " not in text:
             own = login and (draft.service, draft.to) in ((login.service, login.to), ("", ""))
@@ -279,17 +291,17 @@ class _Linker:
                 if login and own and self.logged_in and not (has_none and is_recorded)
                 else None
             )
-        if self.paste.kind == "openapi" and value.where != "path" and (maker := self._maker(value)):
+        if self.paste.kind == "openapi" and value.where != "path" and (maker := self._find_creator(value)):
             return self._guess(maker, "id")
         if self.paste.kind == "har" or not (_ID.fullmatch(text) or is_random(text)):
             return None
-        if (maker := self._maker(value)) and not (maker.call.answer and maker.call.answer.fields):
+        if (maker := self._find_creator(value)) and not (maker.call.answer and maker.call.answer.fields):
             self.ids[text] = self._guess(maker, "id")
             return self.ids[text]
         return self.ids.get(text) if len(text) > 1 and (value.where == "path" or _is_id(value.name)) else None
 
-    def _maker(self, value: Value) -> Draft | None:
-        """The request that made what a part of the path names, or a field such as `order_id`."""
+    def _find_creator(self, value: Value) -> Draft | None:
+        """Returns the request that created what a part of the path names, or a field such as `order_id`."""
         is_documented = self.paste.kind == "openapi"
         posts = (
             draft
@@ -305,12 +317,12 @@ class _Linker:
             (one for one in posts if noun and marking.noun(one) == noun[1] and one is not self.login), None
         )
 
-    def _variable(self, draft: Draft, value: Value, written: str, name: str) -> str:
+    def _link_variable(self, draft: Draft, value: Value, written: str, name: str) -> str:
         if written in _UNIQUE_NAMES:
             return "{uuid}"
         if name in self.variables:
             return self.variables[name]
-        if value.where == "path" and (maker := self._maker(value)):
+        if value.where == "path" and (maker := self._find_creator(value)):
             return self._guess(maker, name.lower())
         if draft.call.examples.get(name, FILLER) != FILLER:
             if self.paste.kind == "openapi":
@@ -330,7 +342,7 @@ class _Linker:
         return f"{{{name}}}"
 
     def _drop_cookies(self, draft: Draft) -> None:
-        """With a login, the service sets them anew. Without one, those that no answer has set are the session."""
+        """Removes the recorded cookies that the service sets anew. Without a login, the others stay as the session."""
         given = {name for other in self.earlier if other.call.answer for name in other.call.answer.cookies}
         for name in [name for name in draft.headers if name.lower() == "cookie"]:
             sent = draft.headers[name].split("; ")
@@ -348,7 +360,7 @@ class _Linker:
                 self.paste.note(draft.call.place, "The cookies are left out: each virtual user gets its own.")
 
     def _add_token(self, draft: Draft) -> None:
-        """Chrome removes the header Authorization from the HAR files that it saves."""
+        """Adds the login's token as the header Authorization, which Chrome removes from its HAR files."""
         login = self.login
         if (
             self.paste.kind != "har"
@@ -369,7 +381,7 @@ class _Linker:
 
 
 def _own_entry(source: Draft, expression: str) -> str:
-    """For `items[3].id`, the entry that shows what the user typed: other passes add theirs to the list."""
+    """Rewrites `items[3].id` to pick the entry with what the user typed, since other passes add theirs."""
     answer, entry = source.call.answer, re.fullmatch(r"([\w.]*)(\[\d+\])\.([\w.]+)", expression)
     if not (answer and entry):
         return expression

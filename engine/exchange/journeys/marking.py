@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from engine.credentials import REFERENCES
 from engine.exchange.journeys.calls import Paste, field_name, words_of
-from engine.exchange.journeys.draft import Draft, Value, is_structured, spelling
+from engine.exchange.journeys.draft import Draft, Value, is_structured, normalize_spelling
 from engine.journeys import GRPC
 from engine.journeys.passes import random_ids
 from engine.journeys.recording.answers.reply import is_random
@@ -75,7 +75,7 @@ def mark(steps: Sequence[Draft], paste: Paste) -> Marked | None:
 
 
 def unique(value: Value) -> str:
-    """A value of the same form that differs in each pass."""
+    """Returns a template of the same form as the value that differs in each pass."""
     text = value.text
     if "{uuid}" in text:
         return text.replace("{uuid}", MARK)
@@ -99,11 +99,11 @@ def put(
     new = MARK if as_mark and random_ids.template(old.text) else unique(old)
     is_name = old.where != "body"
     draft.replace(old, new)
-    if not spelling(old.text) or PLACEHOLDER.search(old.text):
+    if not normalize_spelling(old.text) or PLACEHOLDER.search(old.text):
         return
 
     def repeated(value: Value) -> str | None:
-        if value.where == "header" or spelling(value.text) != spelling(old.text):
+        if value.where == "header" or normalize_spelling(value.text) != normalize_spelling(old.text):
             return None
         is_same = (value.name, value.text) == (old.name, old.text)
         is_telling = everywhere and len(old.text) > 1 and (value.where != "body" or len(old.text) > 3)
@@ -119,14 +119,19 @@ def put(
             else:
                 other.keep[name] = expression.replace(f"=='{old.text}']", f"=='{new}']")
         for key in ("contains", "redirects_to"):
-            if spelling(old.text) in spelling(other.good.get(key, "")) and len(old.text) > 2:
+            if (
+                normalize_spelling(old.text) in normalize_spelling(other.good.get(key, ""))
+                and len(old.text) > 2
+            ):
                 parts = other.good.pop(key).split("/")
                 if key == "redirects_to":
-                    other.good[key] = "/".join("*" if spelling(p) == spelling(old.text) else p for p in parts)
+                    other.good[key] = "/".join(
+                        "*" if normalize_spelling(p) == normalize_spelling(old.text) else p for p in parts
+                    )
 
 
 def _renew_keys(steps: Sequence[Draft]) -> None:
-    """A server that gets an idempotency key again repeats its first answer, and does nothing."""
+    """Makes idempotency keys unique, since a server that gets one again repeats its answer and does nothing."""
     for draft in steps:
         for value in draft.values():
             is_field = (
@@ -140,7 +145,7 @@ def _renew_keys(steps: Sequence[Draft]) -> None:
 
 
 def is_free(value: Value, draft: Draft) -> bool:
-    """Whether a person may have entered the value."""
+    """Returns whether a person may have entered the value."""
     return not (
         value.where == "header"
         or value.text.startswith(REFERENCES)
@@ -154,7 +159,10 @@ def is_free(value: Value, draft: Draft) -> bool:
 
 
 def _rank(value: Value, draft: Draft, later: Sequence[Draft]) -> tuple[int, float] | None:
-    """First what the user typed and an answer shows, last an empty field. A UUID's field may take nothing else."""
+    """Ranks a field as the mark's carrier, lowest first: typed and shown text first, an empty field last.
+
+    Returns None for a field that can't carry it, such as a UUID's, which may take nothing else.
+    """
     text = value.text
     if value.where not in ("body", "query") or not value.is_text or _UUID.fullmatch(text):
         return None
@@ -185,8 +193,8 @@ def _rank(value: Value, draft: Draft, later: Sequence[Draft]) -> tuple[int, floa
     return (2, named) if is_prose and value.where == "body" else None
 
 
-def listing(draft: Draft, marked: Marked, kind: str) -> str | None:
-    """For a later GET that lists the marks, its `find`, or "" where only the answer can tell. None for any other."""
+def find_listed_marks(draft: Draft, marked: Marked, kind: str) -> str | None:
+    """Returns the `find` of a later GET that lists the marks, "" if only its answer can tell, or else None."""
     answer = draft.call.answer
     if draft.call.method == GRPC:
         return "" if words_of(draft.resource.rpartition("/")[2])[:1] == ["list"] else None
@@ -213,7 +221,7 @@ def listing(draft: Draft, marked: Marked, kind: str) -> str | None:
 
 
 def noun(draft: Draft) -> str:
-    """`order` for `/api/orders/{id}`; "" where the path has no word."""
+    """Returns what a request is about, such as `order` for `/api/orders/{id}`, or "" if its path has no word."""
     parts = draft.call.masked(draft.resource).split("/")
     if draft.call.method == GRPC:
         parts = words_of(parts[-1])[1:]  # without the verb

@@ -19,7 +19,7 @@ PIXEL = (
 
 
 def body(fields: Iterable[tuple[str, str]], files: Iterable[tuple[str, str]] = ()) -> str:
-    """`files` are the names of a field and of its file, whose content is unknown."""
+    """Builds a multipart body. `files` are the names of a field and of its file, whose content is unknown."""
     parts = [(f'name="{name}"', value) for name, value in fields]
     parts += [(f'name="{name}"; filename="{filename}"', "") for name, filename in files]
     texts = (
@@ -30,13 +30,13 @@ def body(fields: Iterable[tuple[str, str]], files: Iterable[tuple[str, str]] = (
 
 
 def fields(text: str, content_type: str) -> dict[str, str] | None:
-    """The fields of a body; None unless it is of this type, with texts only and each name once."""
+    """Returns the fields of a multipart body, or None unless it has only texts and each name once."""
     found = parts(text.encode(errors="replace"), content_type)
     return found if found and all(isinstance(part, str) for part in found.values()) else None
 
 
 def parts(data: bytes, content_type: str) -> Json | None:
-    """As the key `multipart` of a request has them, without unused file inputs; None for any other body."""
+    """Parses a multipart body into a request's `multipart`, without unused file inputs. None for other bodies."""
     if not re.match(r"multipart/form-data;.*boundary=[^\r\n]+$", content_type, re.IGNORECASE):
         return None
     head = f"Content-Type: {content_type}\r\n\r\n".encode(errors="replace")
@@ -58,8 +58,8 @@ def parts(data: bytes, content_type: str) -> Json | None:
 
 
 def without_contents(data: bytes, content_type: str) -> str:
-    """The same body with only the names of its files; "" if it can't be read."""
-    listed = _listed(parts(data, content_type) or {})
+    """Returns the same body with only the names of its files, or "" if it can't be read."""
+    listed = _flatten_parts(parts(data, content_type) or {})
     files = [
         (name, part["filename"]) for name, part in listed if isinstance(part, dict) and "filename" in part
     ]
@@ -71,12 +71,12 @@ def without_contents(data: bytes, content_type: str) -> str:
     return body(texts, files) if files else ""
 
 
-def _listed(found: Json) -> list[tuple[str, Any]]:
+def _flatten_parts(found: Json) -> list[tuple[str, Any]]:
     return [(name, part) for name, one in found.items() for part in (one if isinstance(one, list) else [one])]
 
 
 def _file(filename: str, kind: str, content: bytes) -> Json:
-    """Browsers leave the content out of their recordings, or damage it. A small file then stands in."""
+    """Returns a file part. A small file stands in for content that the browser left out or damaged."""
     kind = kind or mimetypes.guess_type(filename)[0] or "application/octet-stream"
     if not content or len(content) > MAX_FILE or "\ufffd".encode() in content:
         if kind.startswith("image/"):
@@ -92,6 +92,6 @@ def _file(filename: str, kind: str, content: bytes) -> Json:
 
 
 def stand_ins(found: Json) -> list[str]:
-    """The names of the fields whose file is not the recorded one."""
-    files = ((name, part) for name, part in _listed(found) if isinstance(part, dict))
+    """Returns the names of the fields whose file is not the recorded one."""
+    files = ((name, part) for name, part in _flatten_parts(found) if isinstance(part, dict))
     return [name for name, part in files if {PIXEL, STAND_IN} & {*part.values()}]

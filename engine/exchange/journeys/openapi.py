@@ -22,7 +22,7 @@ MAX_OPERATIONS = 2000
 MAX_SUMMARY = 120  # characters
 
 
-def is_one(data: Any) -> bool:
+def is_own_format(data: Any) -> bool:
     return isinstance(data, dict) and ("openapi" in data or "swagger" in data)
 
 
@@ -37,7 +37,7 @@ def read(data: Json) -> Paste:
     ]
     for path, item, method in listed[:MAX_OPERATIONS]:
         try:
-            item = schemas.resolved(item)
+            item = schemas.resolve_ref(item)
             for name in [name for name in METHODS if name in item] if method == "$ref" else [method]:
                 paste.calls.append(_Operation(schemas, path, item, name).call())
         except Unreadable as error:
@@ -52,7 +52,7 @@ class _Operation:
         self.schemas, self.document, self.item = schemas, schemas.document, item
         self.path, self.method, self.own = path, method.upper(), mapping(item[method])
         listed = map(
-            schemas.resolved, [*sequence(item.get("parameters")), *sequence(self.own.get("parameters"))]
+            schemas.resolve_ref, [*sequence(item.get("parameters")), *sequence(self.own.get("parameters"))]
         )
         self.parameters = {(str(p.get("in")), str(p.get("name"))): p for p in listed}
 
@@ -74,7 +74,7 @@ class _Operation:
         )
 
     def _base(self) -> str:
-        """The path of the first server; its host is that of the service."""
+        """Returns the base path of the first server. The host is that of the service."""
         servers = sequence(
             self.own.get("servers") or self.item.get("servers") or self.document.get("servers")
         )
@@ -92,7 +92,7 @@ class _Operation:
         return f"/{base}" if base else ""
 
     def _values(self, where: str) -> dict[str, str]:
-        """The required parameters, and the header that makes a request idempotent."""
+        """Returns examples of the required parameters in `where`, and of an idempotency header."""
         return {
             name: _text(self.schemas.example(parameter, name))
             for (place, name), parameter in self.parameters.items()
@@ -106,7 +106,7 @@ class _Operation:
         )
         choices = sequence(self.own.get("security", self.document.get("security")))
         for name in mapping(choices[0]) if choices else ():
-            scheme = self.schemas.resolved(mapping(known).get(name))
+            scheme = self.schemas.resolve_ref(mapping(known).get(name))
             kind, field = str(scheme.get("scheme") or scheme.get("type")).lower(), str(scheme.get("name"))
             if kind == "apikey" and scheme.get("in") in ("header", "query"):
                 (headers if scheme["in"] == "header" else query)[field] = "{{token}}"
@@ -114,8 +114,8 @@ class _Operation:
                 headers["Authorization"] = "Bearer {{token}}"
 
     def _body(self) -> tuple[str, str | None]:
-        """Its type and its text."""
-        content = mapping(self.schemas.resolved(self.own.get("requestBody")).get("content"))
+        """Returns the content type and the text of an example body."""
+        content = mapping(self.schemas.resolve_ref(self.own.get("requestBody")).get("content"))
         if bodies := [p for (place, _), p in self.parameters.items() if place == "body"]:
             content = {"application/json": bodies[0]}
         if fields := self._values("formData"):
@@ -138,11 +138,11 @@ class _Operation:
         return "", None
 
     def _answer(self) -> Answer | None:
-        """The first good one."""
+        """Returns an example of the operation's first successful response, or None."""
         for status, response in mapping(self.own.get("responses")).items():
             if str(status).startswith("2"):
                 try:
-                    response = self.schemas.resolved(response)
+                    response = self.schemas.resolve_ref(response)
                     content = [
                         body
                         for kind, body in mapping(response.get("content")).items()

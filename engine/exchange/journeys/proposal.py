@@ -40,7 +40,7 @@ def is_login(call: Call) -> bool:
 
 
 def for_service(paste: Paste, service: Target, others: Sequence[Target] = ()) -> Paste:
-    """The calls to offer. Of a recording, those to hosts that are no service are skipped, except for a login."""
+    """Returns the calls to offer. A recording's calls to unknown hosts are skipped, except for a login."""
     if paste.kind != "har":
         return paste
     places, found = _Places(paste.calls, service, others), replace(paste, calls=[], notes=[*paste.notes])
@@ -49,15 +49,15 @@ def for_service(paste: Paste, service: Target, others: Sequence[Target] = ()) ->
     setup = drafts[: drafts.index(login) + 1] if login else []
     providers = {draft.call.origin for draft in setup if login_requests.is_login(draft)}
     for i, call in enumerate(paste.calls):
-        is_foreign = places.of(call)[1] and not (i < len(setup) and call.origin in providers)
-        (foreign.setdefault(_shown(call.origin), []) if is_foreign else found.calls).append(call)
+        is_foreign = places.destination_of(call)[1] and not (i < len(setup) and call.origin in providers)
+        (foreign.setdefault(_without_login(call.origin), []) if is_foreign else found.calls).append(call)
     for origin, calls in foreign.items():
-        found.note("", f"Skipped {count(len(calls), 'request')} to {origin}: {har.listed(calls)}.")
+        found.note("", f"Skipped {count(len(calls), 'request')} to {origin}: {har.list_paths(calls)}.")
     return found
 
 
 def propose(paste: Paste, service: Target, others: Sequence[Target] = ()) -> Proposal:
-    """All calls of `paste` as a journey of `service`. Those to one of the `others` name that service."""
+    """Turns all calls of `paste` into a journey of `service`. Those to one of the `others` name that service."""
     paste = replace(paste, notes=[*paste.notes])
     drafts = _drafts(paste, service, others)
     login = login_requests.last_of_login(drafts)
@@ -70,10 +70,10 @@ def propose(paste: Paste, service: Target, others: Sequence[Target] = ()) -> Pro
     first = first or len(sign_ups)
     setup, steps = _within_limit(drafts[:first], paste), _within_limit(drafts[first:], paste)
     for draft in drafts:
-        draft.good = likeness.of_protocol(draft) | draft.good
+        draft.good = likeness.protocol_conditions(draft) | draft.good
     known = [*BUILT_IN, *(name for draft in drafts for name in draft.keep), *missing]
     marked = marking.mark(steps, paste)
-    effects = _effects(steps, marked, known, paste) if marked else []
+    effects = _extract_data_checks(steps, marked, known, paste) if marked else []
     named = (
         marked.draft
         if marked
@@ -85,11 +85,11 @@ def propose(paste: Paste, service: Target, others: Sequence[Target] = ()) -> Pro
         "steps": [draft.document(known) for draft in steps],
         "effects": effects,
     }
-    return Proposal({key: value for key, value in document.items() if value}, _merged(paste.notes))
+    return Proposal({key: value for key, value in document.items() if value}, _merge_equal_notes(paste.notes))
 
 
 def _name(draft: Draft | None) -> str:
-    """Reports count by it, as in "3 of 50 orders", so it must be a noun."""
+    """Returns the journey's name. It is a noun, since reports count by it, as in "3 of 50 orders"."""
     if draft is None:
         return "browse"
     noun = "" if _VERB_PATH.search(draft.resource) else marking.noun(draft)
@@ -101,13 +101,13 @@ def _drafts(paste: Paste, service: Target, others: Sequence[Target]) -> list[Dra
     calls = [_with_basic_login(call) for call in calls]
     places, drafts = _Places(calls, service, others), list[Draft]()
     for call in calls:
-        draft = Draft(call, *places.of(call))
+        draft = Draft(call, *places.destination_of(call))
         if call.method.lower() not in METHODS:
             paste.note(call.place, f"Left out: a journey can't send {call.method}.")
         elif _LOGOUT_PATH.search(draft.resource):
             paste.note(call.place, "Left out: a logout would end the session of the virtual user.")
         else:
-            if (page := kept.form_page(draft)) and _lacks(drafts, draft):
+            if (page := kept.form_page(draft)) and _lacks_token_source(drafts, draft):
                 which = "the same page" if page.path == draft.path else page.resource or "/"
                 paste.note(call.place, f"A GET of {which} was added to fetch the CSRF token.")
                 drafts.append(page)
@@ -124,7 +124,9 @@ def _drafts(paste: Paste, service: Target, others: Sequence[Target]) -> list[Dra
         if "@" in call.origin:
             paste.note(call.place, "The login in its URL is left out. Enter it in the service's connection.")
     if places.assumed:
-        paste.note("", f"Requests to {_shown(places.assumed)} are sent to the nodes of {service.name}.")
+        paste.note(
+            "", f"Requests to {_without_login(places.assumed)} are sent to the nodes of {service.name}."
+        )
     unsent = {name.lower() for draft in drafts for name in draft.call.headers.keys() - draft.headers.keys()}
     if dropped := sorted(filter(OF_THE_CLIENT.fullmatch, unsent)):
         paste.note("", f"Browser and connection headers are left out: {', '.join(dropped)}.")
@@ -139,12 +141,14 @@ def _with_basic_login(call: Call) -> Call:
     user, _, password = login.partition(":")
     basic = base64.b64encode(unquote_to_bytes(templates.verbatim(f"{user}:{password}"))).decode()
     return replace(
-        call, url=_shown(call.origin) + call.path, headers=call.headers | {"Authorization": f"Basic {basic}"}
+        call,
+        url=_without_login(call.origin) + call.path,
+        headers=call.headers | {"Authorization": f"Basic {basic}"},
     )
 
 
-def _lacks(drafts: Sequence[Draft], form: Draft) -> bool:
-    """Whether no earlier request can have given the form its token."""
+def _lacks_token_source(drafts: Sequence[Draft], form: Draft) -> bool:
+    """Returns whether no earlier request can have given the form its token."""
     texts = [value for value in form.values() if value.where == "body"]
     if form.kind == "json" or not any(kept.CSRF.search(v.name) or is_random(v.text) for v in texts):
         return not drafts and login_requests.is_login(form)
@@ -156,7 +160,7 @@ def _lacks(drafts: Sequence[Draft], form: Draft) -> bool:
 
 
 def _add_landing_page(drafts: list[Draft], login: Draft) -> None:
-    """A form on the page after the login is fetched in each pass, since its token may be good only once."""
+    """Adds a GET of the page after the login if its form is sent next, as its token may be good only once."""
     answer = login.call.answer
     if answer and answer.page and any(one.startswith("input:") for one in answer.offers):
         offers = {one: text for one, text in answer.offers.items() if one.startswith("input:")}
@@ -168,7 +172,7 @@ def _add_landing_page(drafts: list[Draft], login: Draft) -> None:
 
 
 def _within_limit(drafts: list[Draft], paste: Paste) -> list[Draft]:
-    """Without the earliest requests that only read and give nothing, where there are too many."""
+    """Drops the earliest requests that only read and keep nothing, while there are too many."""
     spare = [draft for draft in drafts if not draft.writes and not draft.keep][
         : max(0, len(drafts) - MAX_REQUESTS)
     ]
@@ -206,12 +210,14 @@ def _collection(call: Call, *, parent: bool = False) -> str:
     return (path.rpartition("/{{")[0] if parent else path).rpartition("/")[2]
 
 
-def _effects(steps: list[Draft], marked: marking.Marked, known: list[str], paste: Paste) -> list[Json]:
-    """Takes them out of `steps`. An effect is read after many passes, so it can't use a value of one."""
+def _extract_data_checks(
+    steps: list[Draft], marked: marking.Marked, known: list[str], paste: Paste
+) -> list[Json]:
+    """Moves the steps that list the marks into data checks, unless they use a value of one pass."""
     of_a_pass = {*BUILT_IN, *(name for draft in steps for name in draft.keep)}
     effects: list[Json] = []
     for draft in steps[steps.index(marked.draft) + 1 :]:
-        find = marking.listing(draft, marked, paste.kind)
+        find = marking.find_listed_marks(draft, marked, paste.kind)
         used = templates.names([value.text for value in draft.values()])
         if find is not None and not draft.keep and of_a_pass.isdisjoint(used):
             name = marking.effect_name(draft, marked, [effect["name"] for effect in effects])
@@ -263,10 +269,14 @@ class _Places:
             return None
         return self._services.get(_address(origin)) or self._services.get(origin.authority)
 
-    def of(self, call: Call) -> tuple[str, str]:
-        """Another service, or the origin of a host that is none; neither for the journey's own."""
+    def destination_of(self, call: Call) -> tuple[str, str]:
+        """Returns the other service or the unknown origin that a call goes to. Both are "" for the journey's own."""
         service = self._own if call.origin == self.assumed else self._service_at(call.origin)
-        return ("", _shown(call.origin)) if service is None else ("" if service == self._own else service, "")
+        return (
+            ("", _without_login(call.origin))
+            if service is None
+            else ("" if service == self._own else service, "")
+        )
 
 
 def _addresses(service: Target) -> list[str]:
@@ -280,12 +290,12 @@ def _address(origin: Origin) -> str:
     return f"{'127.0.0.1' if origin.host in LOOPBACK else origin.host}:{origin.port}"
 
 
-def _shown(origin: str) -> str:
+def _without_login(origin: str) -> str:
     return re.sub(r"(?<=://).*@", "", origin)
 
 
-def _merged(notes: Sequence[Problem]) -> tuple[Problem, ...]:
-    """Each message once, with all its places."""
+def _merge_equal_notes(notes: Sequence[Problem]) -> tuple[Problem, ...]:
+    """Returns each message once, with all its places."""
     places: dict[str, dict[str, None]] = {}
     for note in notes:
         places.setdefault(note.message, {})[note.where] = None

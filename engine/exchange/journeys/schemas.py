@@ -46,8 +46,8 @@ class Schemas:
         self._left = 0  # values that the present example may still have
         self._answer = False
 
-    def resolved(self, part: Any) -> Json:
-        """The part with what its `$ref` names. Raises Unreadable: other files are never fetched."""
+    def resolve_ref(self, part: Any) -> Json:
+        """Returns the part with what its `$ref` names. Raises Unreadable, since other files are never fetched."""
         part = mapping(part)
         for _ in range(MAX_DEPTH):
             if not isinstance(reference := part.get("$ref"), str):
@@ -66,7 +66,7 @@ class Schemas:
         raise Unreadable("its $ref is circular")
 
     def example(self, part: Any, name: str = "", *, answer: bool = False) -> Any:
-        """JSON data for a parameter, a body or a schema. An `answer` has all properties. Raises Unreadable."""
+        """Returns example data for a parameter, body or schema. An `answer` has all properties. Raises Unreadable."""
         self._left, self._answer = MAX_VALUES, answer
         try:
             return orjson.loads(orjson.dumps(self._value(part, name, 0), option=orjson.OPT_NON_STR_KEYS))
@@ -74,11 +74,11 @@ class Schemas:
             raise Unreadable("its example is not JSON") from None
 
     def _value(self, part: Any, name: str, depth: int) -> Any:
-        schema = self.resolved(part)
+        schema = self.resolve_ref(part)
         self._left -= 1
         if depth > MAX_DEPTH or self._left < 0:
             return None
-        if given := self._given(schema):
+        if given := self._documented_values(schema):
             return given[0]
         if "schema" in schema:
             return self._value(schema["schema"], name, depth + 1)
@@ -89,16 +89,16 @@ class Schemas:
         ]
         parts = [self._value(one, name, depth + 1) for one in (*sequence(schema.get("allOf")), *choices[:1])]
         if not parts:
-            return self._of_type(schema, name, depth)
+            return self._example_of_type(schema, name, depth)
         if not any(isinstance(one, dict) for one in parts):
             return parts[0]
         return {
             key: value for one in (*parts, self._object(schema, depth)) for key, value in mapping(one).items()
         }
 
-    def _given(self, schema: Json) -> list[Any]:
-        """The values that the document names itself, the best first."""
-        named = [self.resolved(one).get("value", one) for one in mapping(schema.get("examples")).values()]
+    def _documented_values(self, schema: Json) -> list[Any]:
+        """Returns the values that the document names itself, the best first."""
+        named = [self.resolve_ref(one).get("value", one) for one in mapping(schema.get("examples")).values()]
         own = [schema.get(key) for key in ("example", "x-example", "const")]
         values = (
             *own,
@@ -109,7 +109,7 @@ class Schemas:
         )
         return [value for value in values if value is not None]
 
-    def _of_type(self, schema: Json, name: str, depth: int) -> Any:
+    def _example_of_type(self, schema: Json, name: str, depth: int) -> Any:
         kinds = sequence(schema.get("type")) or [schema.get("type")]
         kind = next((kind for kind in kinds if kind != "null"), None)
         if kind == "object" or "properties" in schema:
@@ -130,10 +130,10 @@ class Schemas:
         return _string(schema, name) if kind == "string" else None
 
     def _object(self, schema: Json, depth: int) -> Json:
-        """A request has the required properties and those with an example; where none is required, all simple ones."""
+        """Returns an example object. A request's has the required and exemplified properties, or else all simple ones."""
         required, found = sequence(schema.get("required")), {}
         for name, part in mapping(schema.get("properties")).items():
-            own = self.resolved(part)
+            own = self.resolve_ref(part)
             hidden = own.get("writeOnly" if self._answer else "readOnly") or own.get("format") == "binary"
             is_guessed = not required and self._is_simple(own) and not _is_unformatted_time(own, str(name))
             optional = "example" in own or "examples" in own or is_guessed
@@ -146,7 +146,7 @@ class Schemas:
         combined = (one for key in ("allOf", "oneOf", "anyOf") for one in sequence(schema.get(key)))
         return not any(
             one.get("type") in ("array", "object") or one.keys() & {"properties", "items"}
-            for one in (schema, *map(self.resolved, combined))
+            for one in (schema, *map(self.resolve_ref, combined))
         )
 
 

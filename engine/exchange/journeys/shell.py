@@ -43,7 +43,7 @@ class Command:
 
 
 def commands(text: str) -> list[Command]:
-    """Variables that the text sets are filled in, and others become `{{NAME}}`. Raises BadInput."""
+    """Splits a script into commands. Its own variables are filled in, others become `{{NAME}}`. Raises BadInput."""
     text = _PROMPT.sub("", text.replace("\r\n", "\n").replace("\r", "\n"))
     shell = _Cmd(text) if _CMD.search(text) and not re.search(r"\s\$?'|\\\n", text[:200]) else _Bash(text)
     shell.script()
@@ -71,7 +71,7 @@ class _Shell:
     def next_is(self, characters: str | tuple[str, ...]) -> bool:
         return self.text.startswith(characters, self.at)
 
-    def unclosed(self, what: str, line: int) -> BadInput:
+    def unclosed_error(self, what: str, line: int) -> BadInput:
         return BadInput([Problem("", f"{what} is not closed. Paste the whole command.", line)])
 
     def variable(self, name: str, default: str | None = None) -> str:
@@ -120,16 +120,16 @@ class _Bash(_Shell):
             command.words.append(self._word(depth))
 
     def _here_document(self, name: str, *, quoted: bool) -> str:
-        """Cuts it out of the text but for its line breaks, so that the rest of its command is read next."""
+        """Returns a here-document and cuts it out, but for its line breaks, so the rest of its command is next."""
         found = re.compile(rf"\n(.*?)\n[ \t]*{name}[ \t]*$", re.DOTALL | re.MULTILINE).search(
             self.text, self.at
         )
         if not found:
-            raise self.unclosed(f"<<{name}", self.line)
+            raise self.unclosed_error(f"<<{name}", self.line)
         self.text = self.text[: found.start()] + "\n" * found[0].count("\n") + self.text[found.end() :]
-        return found[1] if quoted else _EXPANSION.sub(self._expanded, found[1])
+        return found[1] if quoted else _EXPANSION.sub(self._expand_variable, found[1])
 
-    def _expanded(self, match: re.Match[str]) -> str:
+    def _expand_variable(self, match: re.Match[str]) -> str:
         return self.variable(match[1] or match[2], match[3])
 
     def _word(self, depth: int) -> str:
@@ -145,33 +145,33 @@ class _Bash(_Shell):
             ):
                 break
             elif character in _CLOSING:
-                parts.append(self._literal(_CLOSING[character]))
+                parts.append(self._read_literal(_CLOSING[character]))
             elif character == '"':
-                parts.append(self._double_quoted(parts, depth))
+                parts.append(self._read_double_quoted(parts, depth))
             elif self.next_is("$'"):
-                parts.append(self._ansi())
+                parts.append(self._read_ansi_quoted())
             elif character == "$":
-                parts.append(self._dollar(parts, depth))
+                parts.append(self._read_substitution(parts, depth))
             else:
                 self.at += 2 if character == "\\" else 1
                 parts.append(self.text[self.at - 1 : self.at])
         return "".join(parts)
 
-    def _literal(self, closing: str) -> str:
+    def _read_literal(self, closing: str) -> str:
         start, end = self.at + 1, self.text.find(closing, self.at + 1)
         if end < 0:
-            raise self.unclosed("A quote", self.line)
+            raise self.unclosed_error("A quote", self.line)
         self.at = end + 1
         return self.text[start:end]
 
-    def _double_quoted(self, before: list[str], depth: int) -> str:
+    def _read_double_quoted(self, before: list[str], depth: int) -> str:
         line, parts = self.line, []
         self.at += 1
         while not self.next_is('"'):
             if self.at >= len(self.text):
-                raise self.unclosed("A quote", line)
+                raise self.unclosed_error("A quote", line)
             if self.next_is("$"):
-                parts.append(self._dollar(before, depth))
+                parts.append(self._read_substitution(before, depth))
             elif escape := self.take(re.compile(r'\\([$`"\\\n])')):
                 parts.append(escape[1].strip("\n"))
             elif plain := self.take(re.compile(r'.[^"\\$]*', re.DOTALL)):
@@ -179,15 +179,15 @@ class _Bash(_Shell):
         self.at += 1
         return "".join(parts)
 
-    def _ansi(self) -> str:
+    def _read_ansi_quoted(self) -> str:
         if not (quoted := self.take(_ANSI_TEXT)):
-            raise self.unclosed("A quote", self.line)
-        text = _ANSI_ESCAPE.sub(_unescaped, quoted[1])
+            raise self.unclosed_error("A quote", self.line)
+        text = _ANSI_ESCAPE.sub(_decode_escape, quoted[1])
         return text.encode("utf-16", "surrogatepass").decode("utf-16", "replace")  # joins \ud83d\ude05
 
-    def _dollar(self, before: list[str], depth: int) -> str:
+    def _read_substitution(self, before: list[str], depth: int) -> str:
         if expansion := self.take(_EXPANSION):
-            return self._expanded(expansion)
+            return self._expand_variable(expansion)
         if not self.next_is("$("):
             self.at += 1
             return "$"
@@ -199,7 +199,7 @@ class _Bash(_Shell):
         self.at += 2
         self.script(depth + 1)
         if not self.next_is(")"):
-            raise self.unclosed("$(", line)
+            raise self.unclosed_error("$(", line)
         self.at += 1
         inner = self.found[first:]
         if inner and inner[0].words[0] in _UNIQUE_PROGRAMS:
@@ -212,7 +212,7 @@ class _Bash(_Shell):
         return f"{{{{{name}}}}}"
 
 
-def _unescaped(match: re.Match[str]) -> str:
+def _decode_escape(match: re.Match[str]) -> str:
     data, short, long, octal, other = match.groups()
     if data:
         raw = bytes.fromhex(data.replace("\\x", ""))
@@ -238,7 +238,7 @@ class _Cmd(_Shell):
         line, parts, quote = self.line, [], ""
         while quote or not self._ends_word():
             if not (piece := self.take(self._PIECE)):
-                raise self.unclosed("A quote", line)
+                raise self.unclosed_error("A quote", line)
             text = piece[0]
             if piece[1]:
                 parts.append(self.variable(piece[1]))

@@ -55,7 +55,7 @@ class Needs:
         return kind in self.kinds or not (self.kinds or self.listed)
 
     def about(self, target: Target) -> bool:
-        """Whether the template is about services of the kind of `target`."""
+        """Returns whether the template is about services of the target's kind."""
         return self._takes(target.kind) and (has_leader(target) or not self.leader)
 
     def refuse_unless(self, target: Target) -> None:
@@ -71,7 +71,7 @@ class Needs:
         if len(target.nodes) < self.nodes:
             raise Refused(f"Needs {count(self.nodes, 'node')}.", f"Add nodes to {target.name}.")
         if self.requests and not sends_requests(target.kind):
-            raise _only_connect([target])
+            raise _refusal_without_requests([target])
 
 
 @dataclass(frozen=True)
@@ -112,7 +112,7 @@ class Template:
         )
 
     def good_for(self, target: Target) -> str:
-        """What the template promises of this service."""
+        """Returns what the template promises of this service."""
         return self.good_of(Aim(target))
 
     def good_of(self, aim: Aim) -> str:
@@ -121,7 +121,7 @@ class Template:
     def fitted(
         self, target: Target, *, rehearse: bool = False, dependents: Sequence[Target] | None = None
     ) -> ExperimentDocument:
-        """The experiment on `target`, with the first faults that its drivers can inject.
+        """Returns the experiment on `target`, with the first faults that its drivers can inject.
 
         Raises Refused where there are none, or where a promise could not be checked. `dependents` are the services
         that depend on the target, where they are known. The data directory of a node is left open: see
@@ -130,7 +130,7 @@ class Template:
         return self.aimed(Aim(target, dependents), rehearse=rehearse)
 
     def aimed(self, aim: Aim, *, rehearse: bool = False) -> ExperimentDocument:
-        """As `fitted`. See `aims` for how to find the aim."""
+        """Returns the experiment for an aim from `aims`, with the first faults that work. Raises Refused."""
         if not aim.called:
             self.needs.refuse_unless(aim.target)
         if self.needs.effects and EFFECTS not in aim.conditions:
@@ -138,20 +138,22 @@ class Template:
                 "This template needs a journey with a data check.",
                 "Add such a journey to the service that users call.",
             )
-        document = self._promised(aim)
+        document = self._document_with_promises(aim)
         if aim.dependents is not None and any(isinstance(e, dict) for e in document.get("watch", ())):
             _refuse_without_clients(aim.target, aim.dependents)
         reasons = []
         own = (self.parts.get("faults") or [], *self.instead)
-        for faults in [in_turn(self.calls, aim.called)] if aim.called else own:
+        for faults in [repeat_for_each_service(self.calls, aim.called)] if aim.called else own:
             try:
-                return self._checked({**document, "faults": list(faults)}, aim, rehearse).to_document()
+                return self._parse_and_check(
+                    {**document, "faults": list(faults)}, aim, rehearse
+                ).to_document()
             except EngineError as error:
                 reasons.append(error.problems[0].message if isinstance(error, BadInput) else str(error))
         raise Refused(reasons[0])
 
     def reachable(self, aim: Aim, *, rehearse: bool) -> Aim:
-        """The aim without the services whose calls can't be disturbed, if any other is left."""
+        """Returns the aim without the services whose calls can't be disturbed, if any other is left."""
         called = []
         for service in aim.called if rehearse and len(aim.called) > 1 else ():
             with suppress(Refused):
@@ -159,10 +161,10 @@ class Template:
                 called.append(service)
         return replace(aim, called=called or aim.called)
 
-    def _promised(self, aim: Aim) -> Json:
-        """The document with the limits of the promises that are made for `aim`."""
+    def _document_with_promises(self, aim: Aim) -> Json:
+        """Returns the document with the limits of the promises that are made for `aim`."""
         target = aim.target
-        document = {"name": self.title, "target": target.name, **_usual(target), **self.parts}
+        document = {"name": self.title, "target": target.name, **_usual_parts(target), **self.parts}
         promises = [promise for promise in self.promises if promise.is_made(aim)]
         document["expect"] = reduce(or_, (promise.expect for promise in promises), document.get("expect", {}))
         limits = reduce(or_, (promise.dependents for promise in promises), Json())
@@ -176,7 +178,7 @@ class Template:
         if self.promises and "lost_writes" not in document["expect"] and not analyzed:
             document.pop("workload", None)
         if self.promises and (usual := kinds.Kind.workload) in (workload := document.get("workload") or {}):
-            document["workload"] = {kinds.of(target.kind).workload: workload[usual]}
+            document["workload"] = {kinds.facts_of(target.kind).workload: workload[usual]}
         if any(why_not_compatible(name, target.kind) for name in document.get("workload") or ()):
             raise Refused(
                 f"This template needs a workload to find lost writes, but no workload supports type {target.kind}."
@@ -188,8 +190,8 @@ class Template:
             )
         return document
 
-    def _checked(self, document: Json, aim: Aim, rehearse: bool) -> Experiment:
-        experiment = destinations.bound(Experiment.from_dict(document), aim.called)
+    def _parse_and_check(self, document: Json, aim: Aim, rehearse: bool) -> Experiment:
+        experiment = destinations.bind_services(Experiment.from_dict(document), aim.called)
         if problems := problems_of(experiment, aim.target):
             raise BadInput(problems)
         if self.needs.root:
@@ -199,8 +201,8 @@ class Template:
         return experiment
 
 
-def in_turn(step: Json, called: Sequence[Target]) -> list[Json]:
-    """The step once for each service, with that service as its `to`."""
+def repeat_for_each_service(step: Json, called: Sequence[Target]) -> list[Json]:
+    """Returns the step once for each service, one after another, with that service as its `to`."""
     period = units.parse(step["for"], "duration") + PAUSE
     return [
         {
@@ -212,14 +214,14 @@ def in_turn(step: Json, called: Sequence[Target]) -> list[Json]:
 
 
 def _rare_checks(aim: Aim) -> list[Json]:
-    """A health page may call the dependency too. At the usual rate, these calls would look like retries."""
+    """Returns probes at a low rate, since a health page's own calls to the dependency would look like retries."""
     rare = {**STEADY_STATE, "every": RARELY}
     others = [{"service": other.name, "probe": _probe(other), **rare} for other in aim.dependents or ()]
     return [{"probe": _probe(aim.target), **rare}, *others]
 
 
 def sends_requests(kind: str) -> bool:
-    """Whether the usual checks of such a service do more than connect."""
+    """Returns whether the usual checks of this kind of service do more than connect."""
     return kind in PROBES and kind not in ("tcp", WORKER)
 
 
@@ -227,7 +229,7 @@ def _probe(service: Target) -> Json:
     return {usual_for(service.checked_as): {}}
 
 
-def _usual(target: Target) -> Json:
+def _usual_parts(target: Target) -> Json:
     return {
         "steady_state": [{"probe": _probe(target), **STEADY_STATE}],
         "baseline": BASELINE,
@@ -243,10 +245,10 @@ def _refuse_without_clients(target: Target, dependents: Sequence[Target]) -> Non
             "Add its load balancer or an application that uses it, and set the dependency.",
         )
     if not any(sends_requests(service.kind) or service.journeys for service in dependents):
-        raise _only_connect(dependents)
+        raise _refusal_without_requests(dependents)
 
 
-def _only_connect(services: Sequence[Target]) -> Refused:
+def _refusal_without_requests(services: Sequence[Target]) -> Refused:
     names = join([service.name for service in services])
     if all(service.kind == WORKER for service in services):
         return Refused(
@@ -269,7 +271,7 @@ def _refuse_without_root(experiment: Experiment, target: Target) -> None:
 
 @cache
 def templates() -> tuple[Template, ...]:
-    """The templates of this folder in the order in which people see them, then those of other packages."""
+    """Returns this folder's templates in the order in which people see them, then those of other packages."""
     built_in = [_read(name, file) for name, file in _files().items()]
     return (*sorted(built_in, key=lambda template: template.order), *FOREIGN.all().values())
 
@@ -282,8 +284,8 @@ def _read(name: str, file: Traversable) -> Template:
     return Template.from_dict(name, documents.load(file.read_text(encoding="utf-8"))[0])
 
 
-def _accept(name: str, package: object) -> Template:
-    """The template in the file `NAME.yaml` of the package that an entry point names. Raises if it has a mistake."""
+def _load_plugin_template(name: str, package: object) -> Template:
+    """Reads the file `NAME.yaml` in the package that an entry point names. Raises if it has a mistake."""
     if not isinstance(package, ModuleType):
         raise plugins.Unfit("its entry point must name the package that holds its YAML file")
     if name.startswith("own-"):
@@ -291,10 +293,10 @@ def _accept(name: str, package: object) -> Template:
     template = _read(name, resources.files(package) / f"{name.replace('-', '_')}.yaml")
     limits = [promise.expect for promise in template.promises]
     for faults in (template.parts.get("faults") or [], *template.instead):
-        usual = {"name": template.title, "target": SERVICE, **_usual(Target(SERVICE, ()))}
+        usual = {"name": template.title, "target": SERVICE, **_usual_parts(Target(SERVICE, ()))}
         expect = reduce(or_, limits, dict(template.parts.get("expect", {})))
         Experiment.from_dict({**usual, **template.parts, "faults": list(faults), "expect": expect})
     return template
 
 
-FOREIGN = plugins.Family("templates", _accept, _files)
+FOREIGN = plugins.Family("templates", _load_plugin_template, _files)

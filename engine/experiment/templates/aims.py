@@ -40,17 +40,17 @@ class Application:
         return self._dependents[service.name]
 
     def has_journeys(self, service: Target) -> bool:
-        """Whether a journey can pass through the service."""
+        """Returns whether a journey can pass through the service."""
         return any(user.journeys for user in (service, *self.dependents_of(service)))
 
     def workers_of(self, service: Target) -> list[Target]:
-        """Those that it names as dependencies, and those that share a dependency with it."""
+        """Returns the workers that the service depends on, and those that share a dependency with it."""
         needed = self.needed_by(service)
         near = [*needed, *(caller for other in (service, *needed) for caller in self.callers_of(other))]
         return list({other.name: other for other in near if other.kind == WORKER}.values())
 
     def clients_of(self, worker: Target) -> list[Target]:
-        """The services whose journeys can give the worker jobs: through a queue that both depend on."""
+        """Returns the services whose journeys can give the worker jobs, through a queue that both depend on."""
         queues = self.needed_by(worker)
         near = [*queues, *(user for other in (worker, *queues) for user in self.dependents_of(other))]
         return list(
@@ -59,7 +59,7 @@ class Application:
 
 
 def is_about(template: Template, service: Target, application: Application) -> bool:
-    """Whether the page of the service lists the template, as fitting or not."""
+    """Returns whether the service's page lists the template, as fitting or not."""
     if template.needs.about(service):
         return True
     if template.aims_at == WORKER:
@@ -75,12 +75,12 @@ def fit(
     rehearse: bool = False,
     allow: Callable[[ExperimentDocument], object] = lambda document: None,
 ) -> Fit:
-    """The first experiment that the template makes from `service` or from its neighbors.
+    """Returns the first experiment that the template makes from `service` or from its neighbors.
 
     Raises the reason of the first attempt where there is none. `allow` may refuse a document by an EngineError.
     """
     refusals = []
-    for aim in _aims(template, service, application):
+    for aim in _possible_aims(template, service, application):
         try:
             reachable = template.reachable(aim, rehearse=rehearse)
             document = template.aimed(reachable, rehearse=rehearse)
@@ -96,23 +96,25 @@ def fit(
     raise Refused(f"{service.name} has no dependencies.", "Edit the service to set its dependencies.")
 
 
-def _aims(template: Template, service: Target, application: Application) -> Iterator[Aim]:
+def _possible_aims(template: Template, service: Target, application: Application) -> Iterator[Aim]:
     if template.aims_at == WORKER:
         for worker in [service] if service.kind == WORKER else application.workers_of(service):
             # A run waits for a broker's redelivery only if it knows of that broker.
-            brokers = [other for other in application.needed_by(worker) if kinds.of(other.kind).redelivery]
+            brokers = [
+                other for other in application.needed_by(worker) if kinds.facts_of(other.kind).redelivery
+            ]
             watched = {other.name: other for other in (*application.clients_of(worker), *brokers)}
             yield Aim(worker, application.dependents_of(worker), watched=list(watched.values()))
     elif template.aims_at not in (DEPENDENCY, CACHE):
         yield Aim(service, application.dependents_of(service))
     elif needed := _dependencies(template, service, application):
-        yield from _from_caller(template, service, needed, application)
+        yield from _aims_from_caller(template, service, needed, application)
     elif application.callers_of(service) or template.aims_at == CACHE:
-        yield from _from_dependency(template, service, application)
+        yield from _aims_from_dependency(template, service, application)
 
 
 def _dependencies(template: Template, service: Target, application: Application) -> list[Target]:
-    """Those that the template is about. Of several Redis services, the others may be queues or databases."""
+    """Returns the dependencies that the template is about. For a cache, it prefers those that look like one."""
     needed = [other for other in application.needed_by(service) if template.needs.about(other)]
     needed = [other for other in needed if other.kind != WORKER]
     if template.aims_at != CACHE:
@@ -122,10 +124,10 @@ def _dependencies(template: Template, service: Target, application: Application)
     ] or needed
 
 
-def _from_caller(
+def _aims_from_caller(
     template: Template, caller: Target, needed: Sequence[Target], application: Application
 ) -> Iterator[Aim]:
-    """The calls to each dependency in turn. Else one dependency itself, since a run has one target."""
+    """Yields the calls to all dependencies in turn, and then each dependency itself, since a run has one target."""
     users = application.dependents_of(caller)
     if template.calls and application.has_journeys(caller):
         yield Aim(caller, users, called=needed)
@@ -134,7 +136,7 @@ def _from_caller(
         yield Aim(dependency, watched, watched=watched)
 
 
-def _from_dependency(template: Template, service: Target, application: Application) -> Iterator[Aim]:
+def _aims_from_dependency(template: Template, service: Target, application: Application) -> Iterator[Aim]:
     itself = Aim(service, application.dependents_of(service))
     callers = [caller for caller in application.callers_of(service) if application.has_journeys(caller)]
     # A run reaches the calls of one caller, but all callers must work without a cache.

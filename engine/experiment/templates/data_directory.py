@@ -15,26 +15,26 @@ DATA = "{data}"  # stands for the directory in the faults of a template
 
 
 def with_data_directory(document: ExperimentDocument, target: Target) -> ExperimentDocument:
-    """The document with its faults on the first node whose data directory is found; without one if none is."""
+    """Aims the faults at the first node whose data directory is found, or drops the placeholder if none is."""
     if DATA not in str(document.get("faults")):
         return document
-    filled = _first(target)
-    return {**document, "faults": [_filled(step, filled) for step in document["faults"]]}
+    filled = _first_node_with_directory(target)
+    return {**document, "faults": [_fill_in_directory(step, filled) for step in document["faults"]]}
 
 
 def lacks_data_directory(document: ExperimentDocument, target: Target) -> bool:
-    """Whether a person must enter the data directory."""
-    return DATA in str(document.get("faults")) and not _first(target)
+    """Returns whether a person must enter the data directory."""
+    return DATA in str(document.get("faults")) and not _first_node_with_directory(target)
 
 
-def _first(target: Target) -> dict[str, str]:
-    """The first node whose data directory is found, as parameters of a fault."""
+def _first_node_with_directory(target: Target) -> dict[str, str]:
+    """Returns the first node whose data directory is found, as parameters of a fault."""
     found = ((node.name, directory) for node in target.nodes if (directory := data_directory(node)))
     return next(({"nodes": name, "directory": directory} for name, directory in found), {})
 
 
-def _filled(step: Json, filled: Json) -> Json:
-    """The step with `filled` in place of the data directory."""
+def _fill_in_directory(step: Json, filled: Json) -> Json:
+    """Returns the step with `filled` in place of the data directory's placeholder."""
     return {
         key: {k: v for k, v in value.items() if v != DATA} | filled if isinstance(value, dict) else value
         for key, value in step.items()
@@ -42,7 +42,7 @@ def _filled(step: Json, filled: Json) -> Json:
 
 
 def data_directory(node: Node) -> str:
-    """The main data directory of a node; "" if none is found, or if it holds more than the node's data."""
+    """Returns a node's main data directory, or "" if none is found or it holds more than the node's data."""
     try:
         directory = data_directories.find(driver_for(node, Family)[1], node)[0]
         check(directory, math.inf)

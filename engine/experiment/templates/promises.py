@@ -28,7 +28,7 @@ class Aim:
 
     @property
     def conditions(self) -> set[str]:
-        """Those of CONDITIONS that hold."""
+        """Returns the names in CONDITIONS that hold for this aim."""
         services = (self.target, *(self.dependents or ()), *self.watched)
         holds = {
             CALLS: self.called,
@@ -64,18 +64,18 @@ class Promise:
         if "lost_writes" in self.expect and has_leader(aim.target) and lacks_requests(aim.target):
             return False  # its failover can be tested without data
         kind = aim.target.kind
-        traits = {kind, shape_of(aim.target), *[DURABLE] * kinds.of(kind).durable}
+        traits = {kind, shape_of(aim.target), *[DURABLE] * kinds.facts_of(kind).durable}
         fits = not self.only or not traits.isdisjoint(self.only)
         return fits and (not self.when or not aim.conditions.isdisjoint(self.when))
 
 
 def has_leader(target: Target) -> bool:
-    """Whether the probe of its kind can ask for the leader."""
+    """Returns whether the probe of the service's kind can ask for the leader."""
     return leadership_of(target) is not None
 
 
 def shape_of(target: Target) -> str:
-    """The nodes of a cluster fail over by themselves. Those of a pool leave that to their clients."""
+    """Returns SINGLE, CLUSTER if the nodes fail over by themselves, or POOL if they leave that to clients."""
     if len(target.nodes) == 1:
         return SINGLE
     return CLUSTER if has_leader(target) else POOL

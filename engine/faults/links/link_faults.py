@@ -17,7 +17,7 @@ from typing import Any, ClassVar, Protocol, runtime_checkable
 
 from engine.drivers import Driver, driver_for, why_not_supported
 from engine.errors import Refused
-from engine.faults import Fault, Part, others
+from engine.faults import Fault, Part, other_nodes
 from engine.formats.text import join
 from engine.host import actor
 from engine.parameters import param, parameters
@@ -78,7 +78,7 @@ class LinkFault(Fault):
 
     @classmethod
     def why_not_outgoing(cls, node: Node) -> str:
-        """As `why_not_available`, for the fault with `to`."""
+        """Returns why no driver can inject the fault into the node's outgoing calls, or ""."""
         return why_not_supported(node, Calls)
 
     def why_not_encrypted(self) -> str:
@@ -86,7 +86,7 @@ class LinkFault(Fault):
         return ""
 
     def refuse_encrypted(self, target: Target) -> None:
-        """For calls to `to` that use TLS: raises Refused unless the fault needs no plain text, or may decrypt them."""
+        """Raises Refused if the fault must read TLS calls to `to`, and may not decrypt them."""
         if not (to := self.destination) or not (why := self.why_not_encrypted()):
             return
         for node in self.candidates(target):
@@ -100,19 +100,19 @@ class LinkFault(Fault):
         return Calls if self.to else self.needs
 
     def whom(self, nodes: Sequence[str]) -> str:
-        """Where the affected traffic goes: `to n1`, or `from n1 to db`."""
+        """Describes where the affected traffic goes: `to n1`, or `from n1 to db`."""
         to = self.destination
         return f"from {join(nodes)} to {to.name}" if to else f"to {join(nodes)}"
 
-    def _directed(self, how: LinkDisturbance, direction: str) -> LinkDisturbance:
-        """The node of a link is the one that is called, so `to` turns the direction."""
+    def _add_direction(self, how: LinkDisturbance, direction: str) -> LinkDisturbance:
+        """Adds the direction. With `to` it is reversed, since the proxy sees it from the called side."""
         if direction == "both":
             return how
         return {**how, "direction": _TURNED[direction] if self.to else direction}
 
     @abstractmethod
     def how(self) -> LinkDisturbance:
-        """What the link proxy is to do, as `engine.proxy` reads it."""
+        """Returns the fault's settings in the form that the link proxy reads."""
 
     @classmethod
     def accepted_by(cls, driver: type[Driver]) -> bool:
@@ -147,6 +147,7 @@ class LinkFault(Fault):
         return "delay" in self.how() and bool(driver.can_delay_packets())
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str | None:
+        """Injects the fault into the node's calls, its proxy link or a redirect, whichever was captured."""
         began = time.monotonic()
         if "calls" in captured:
             note: str = driver.begin_calls(captured["calls"], mark)
@@ -199,6 +200,7 @@ class LinkFault(Fault):
         return "This fault's firewall rules expire at a fixed time."
 
     def prolong(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
+        """Applies the fault until `until`, which replaces any earlier end time."""
         if "calls" in captured:
             driver.disturb_calls(node, captured["calls"], mark, self.how(), until)
         elif "redirect" not in captured:
@@ -244,7 +246,7 @@ class PacketFault(LinkFault):
 
     @abstractmethod
     def packets(self) -> PacketDisturbance:
-        """What is to happen to the packets, as `engine.target.capabilities.Packets` reads it."""
+        """Returns the fault's settings in the form that a packet driver reads."""
 
     def required(self) -> Needs:
         if self.between == "clients" or not isinstance(self.needs, Either):
@@ -266,7 +268,7 @@ class PacketFault(LinkFault):
         super().rehearse(target)
         if self.between == "peers":
             for node in self.candidates(target):
-                self.rehearse_at(node, others(target, [node.name]))
+                self.rehearse_at(node, other_nodes(target, [node.name]))
 
     def rehearse_at(self, node: Node, peers: Sequence[Node]) -> None:
         _, driver = driver_for(node, self.required())
@@ -313,7 +315,7 @@ class PacketFault(LinkFault):
         return answer
 
     def whose(self, nodes: str) -> str:
-        """Whose traffic is disturbed, in words."""
+        """Describes the affected traffic, such as `between clients and n1`."""
         if to := self.destination:
             return f"between {nodes} and {to.name}"
         return {

@@ -23,10 +23,9 @@ class RequestFault(LinkFault):
             return ""
         return f"Can't read the requests to {to.name}: they use TLS."
 
-    def which(self) -> dict[str, float | str]:
+    def request_filter(self) -> dict[str, float | str]:
         return {"share": self.share, "path": self.path}
 
-    def told(self, nodes: Sequence[str], what: str = "requests") -> str:
-        """The requests that are hit, in words."""
+    def describe_requests(self, nodes: Sequence[str], what: str = "requests") -> str:
         some = f"{units.show(self.share, 'share')} of the" if self.share < 1 else "all"
         return f"{some} {what}{f' of {self.path}' if self.path else ''} {self.whom(nodes)}"

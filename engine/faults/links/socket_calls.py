@@ -28,7 +28,7 @@ class Link:
         return bool(self._callers)
 
     def uses_socket(self) -> bool:
-        """Whether such a connection is open now."""
+        """Returns whether the caller now has a Unix socket connection to the called service."""
         clients = {each.peer for each in unix_sockets.here() if each.peer and each.key in self._listeners}
         return bool(clients) and not clients.isdisjoint(_sockets(self._callers))
 
@@ -43,8 +43,8 @@ class Link:
         )
 
 
-def links(fault: Fault, service: Target, others: Sequence[Target]) -> list[Link]:
-    """Returns the links between `service` and `others` that the fault is to disturb. Those of workers count last."""
+def affected_links(fault: Fault, service: Target, others: Sequence[Target]) -> list[Link]:
+    """Returns the links between the services that the fault targets. Workers count only without other callers."""
     if not isinstance(fault, LinkFault):
         return []
     if to := fault.destination:

@@ -31,7 +31,7 @@ class StandingRedirect(Fault):
         return f"route connections to {join(nodes)} through a link proxy"
 
     def is_needed(self, node: Node) -> bool:
-        """To be asked on the host of the node."""
+        """Returns whether any of the run's faults needs a link proxy. Call it on the node's host."""
         for kind in self.kinds:
             fault = REGISTRY.get(kind)()
             driver: Any = driver_for(node, fault.required())[1]

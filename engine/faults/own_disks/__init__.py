@@ -44,7 +44,7 @@ from engine.target.capabilities import (
     Restart,
 )
 
-__all__ = ["NAME", "MoveToDisks", "OnDisks", "strangers", "survey", "thaw", "turn"]
+__all__ = ["NAME", "MoveToDisks", "OnDisks", "lock_disks", "strangers", "survey", "thaw"]
 
 NAME = "own-disks"  # in undo records
 START_TIMEOUT = 60.0  # seconds after which a node that is still starting is left to itself
@@ -116,7 +116,7 @@ class OnDisks(OnData):
 
 
 @contextmanager
-def turn(*nodes: str) -> Iterator[None]:
+def lock_disks(*nodes: str) -> Iterator[None]:
     """Lets one process at a time work on the disks of these nodes. It does not wait for a frozen process."""
     name = hashlib.sha256(" ".join(sorted(nodes)).encode()).hexdigest()[:16]
     file = state.root() / "locks" / f"disks-{len(nodes)}-{name}"
@@ -127,11 +127,13 @@ def turn(*nodes: str) -> Iterator[None]:
 
 
 def thaw(node: Node, disks: Sequence[DataDisk]) -> None:
-    """Begins each rollback: until then, a process that writes can't be killed, and reading it in /proc may block.
+    """Unfreezes the disks, first at once and then under the lock, in case a freeze was in progress.
+
+    Each rollback begins with it: until then, a writer can't be killed, and reading it in /proc may block.
 
     The first call waits for no lock. The second one ends a freeze that was still in progress.
     """
-    for waiting in (nullcontext(), turn(node.key)):
+    for waiting in (nullcontext(), lock_disks(node.key)):
         with waiting:
             for disk in disks:
                 disk.thaw()
@@ -152,7 +154,7 @@ class MoveToDisks(OnDisks):
         return f"run {join(nodes)} on a copy of {join(self.directories)}"
 
     def capture_among(self, driver: Any, node: Node, peers: Sequence[Node]) -> Captured:
-        captured = with_manager.around(driver, node).capture(node)
+        captured = with_manager.wrap_with_manager(driver, node).capture(node)
         if why := captured.get("why_not_stay_down"):
             raise Refused(why)
         return {**captured, "peers": [peer.to_dict() for peer in peers]}
@@ -161,19 +163,22 @@ class MoveToDisks(OnDisks):
         return [DataDisk(Path(directory), mark) for directory in self.directories]
 
     @contextmanager
-    def _alone(self, node: Node, captured: Captured) -> Iterator[None]:
-        """The nodes of a service restart one at a time, also when the warden rolls all of them back."""
+    def _lock_service(self, node: Node, captured: Captured) -> Iterator[None]:
+        """Holds locks so that a service's nodes restart one at a time, also in the warden's rollback."""
         addresses = (peer["address"] for peer in captured["peers"])
-        with turn("service", node.address, *addresses), turn(node.key):
+        with lock_disks("service", node.address, *addresses), lock_disks(node.key):
             yield
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
+        """Stops the node, copies its data onto disk images, and starts it on them."""
         disks = self._disks(mark)
-        with self._alone(node, captured):
+        with self._lock_service(node, captured):
             _disks.refuse_unfit([disk.directory for disk in disks], self.largest)
             own = data_directories.pids_of(driver, node)
             for disk in disks:
-                strangers.refuse(node, disk.directory, strangers.using(disk.directory, own))
+                strangers.refuse_other_users(
+                    node, disk.directory, strangers.find_other_users(disk.directory, own)
+                )
             for disk in disks:
                 disk.prepare(node.key)
             driver.stop(captured, self.grace)
@@ -182,7 +187,7 @@ class MoveToDisks(OnDisks):
             self.end_node(driver, node, captured)
             for disk in disks:  # no process can open a protected file for writing, so this list is final
                 writers = [user for user in users(disk.directory) if user.use is Use.WRITES]
-                strangers.refuse(node, disk.directory, writers)
+                strangers.refuse_other_users(node, disk.directory, writers)
                 disk.move_in()
             self.end_node(driver, node, captured)  # a supervisor may have started it on the original
             if not self.comes_up(driver, node, captured):
@@ -199,14 +204,14 @@ class MoveToDisks(OnDisks):
 
     def act(self, driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
         hurry()  # the node waits for this process whenever it opens a file
-        strangers.watch(driver, node, alive)
+        strangers.watch_other_writers(driver, node, alive)
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
-        """Keeps the original files until the node has come up."""
+        """Moves the node back to its own directories. Keeps the original files until it has come up."""
         disks = self._disks(mark)
         thaw(node, disks)
         actor.end(mark)
-        with self._alone(node, captured):
+        with self._lock_service(node, captured):
             if pending := [disk for disk in disks if disk.is_pending]:
                 self._move_back(driver, node, captured, pending)
             if not any(disk.left() for disk in disks):
@@ -216,6 +221,7 @@ class MoveToDisks(OnDisks):
                     disk.remove()
 
     def _move_back(self, driver: Any, node: Node, captured: Captured, disks: Sequence[DataDisk]) -> None:
+        """Stops the node and copies its files from the images back into its directories."""
         self._refuse_needless_restart(driver, node, disks)
         self.end_node(driver, node, captured)
         for disk in disks:
@@ -235,14 +241,14 @@ class MoveToDisks(OnDisks):
             disk.release()
 
     def _refuse_needless_restart(self, driver: Any, node: Node, disks: Sequence[DataDisk]) -> None:
-        """The node keeps running for as long as another process keeps its files from returning."""
+        """Raises before the node is stopped if another process would keep its files from moving back."""
         try:
             own = data_directories.pids_of(driver, node)
         except EngineError:  # it is down
             return
         for disk in disks:
             if disk.is_on:
-                disk.refuse_to_leave(strangers.using(disk.directory, own))
+                disk.refuse_to_leave(strangers.find_other_users(disk.directory, own))
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         disks = self._disks(mark)

@@ -51,7 +51,7 @@ class DiskFault(OnDisks):
         by_host: dict[str, list[str]] = {}
         for node in self.candidates(target):
             found = by_host.setdefault(survey.host_of(node), [])
-            found += survey.directories(node, self.directory, self.largest, found)
+            found += survey.find_data_directories(node, self.directory, self.largest, found)
         self._refuse_needless_loss(target)
 
     def plan_notes(self, target: Target) -> list[str]:
@@ -60,12 +60,12 @@ class DiskFault(OnDisks):
     def _plan_note(self, target: Target, node: Node) -> str:
         name = target.name if len(target.nodes) == 1 else f"{node.name} in {target.name}"
         with suppress(EngineError):  # the run says why
-            found = survey.directories(node, self.directory, self.largest)
+            found = survey.find_data_directories(node, self.directory, self.largest)
             return self.note(name, join(found))
         return f"The data directory of {name} is not known yet."
 
     def _refuse_needless_loss(self, target: Target) -> None:
-        """Each node that the fault may hit is restarted, also one that it spares in the end."""
+        """Raises Refused if moving all candidates onto images would restart spared nodes and lose their data."""
         from engine.clients import usage  # not above: a remote host has no clients
 
         if self.max_nodes(target) < len(self.candidates(target)):
@@ -80,7 +80,7 @@ class DiskFault(OnDisks):
                 )
 
     def beneath(self, node: Node, other: Fault | None) -> Fault:
-        own = survey.directories(node, self.directory, self.largest)
+        own = survey.find_data_directories(node, self.directory, self.largest)
         earlier = other.directories if isinstance(other, MoveToDisks) else []
         directories = data_directories.outermost([*earlier, *own])
         return MoveToDisks(directories=directories, largest=self.largest, grace=self.grace, watch=self.watch)
@@ -89,7 +89,7 @@ class DiskFault(OnDisks):
         disks = DataDisk.of_node(node.key)
         if not disks:
             raise Refused(f"{node.name} does not run on a copy of its data.", "Start the experiment again.")
-        driver = with_manager.around(driver, node)
+        driver = with_manager.wrap_with_manager(driver, node)
         captured = _KILL.capture(driver, node)
         family = driver.family(captured)
         strangers.refuse_newcomers(node, disks, [process["pid"] for process in family])
@@ -101,11 +101,12 @@ class DiskFault(OnDisks):
         }
 
     def places(self, captured: Captured) -> str:
+        """Lists the affected directories in words."""
         return join([directory for directory, _ in captured["disks"]])
 
     def why_untested(self, node: Node, captured: Captured) -> str:
         """Returns a clause if the node may keep its data in another directory."""
-        is_in_memory = kinds.of(node.kind).in_memory and not self.directory
+        is_in_memory = kinds.facts_of(node.kind).in_memory and not self.directory
         if captured["has_written"] or is_in_memory:
             return ""
         return f"{node.name} had written nothing to {self.places(captured)}"

@@ -16,12 +16,12 @@ from engine.target import Node
 POLL_INTERVAL = 0.2  # seconds
 
 
-def using(directory: Path, own: Sequence[int]) -> list[User]:
+def find_other_users(directory: Path, own: Sequence[int]) -> list[User]:
     """Returns the users of a directory that are not among the node's processes `own`."""
-    return [user for user in users(directory) if not _belongs(user, own)]
+    return [user for user in users(directory) if not _belongs_to_node(user, own)]
 
 
-def refuse(node: Node, directory: Path, found: Sequence[User]) -> None:
+def refuse_other_users(node: Node, directory: Path, found: Sequence[User]) -> None:
     if found:
         raise Refused(
             f"{found[0].does(directory)} too, so a disk failure of {node.name} would hit it.",
@@ -32,7 +32,7 @@ def refuse(node: Node, directory: Path, found: Sequence[User]) -> None:
 def refuse_newcomers(node: Node, disks: Sequence[DataDisk], own: Sequence[int]) -> None:
     """Raises Refused if another process uses the node's disks now, or has written to them during the run."""
     for disk in disks:
-        refuse(node, disk.directory, using(disk.directory, own))
+        refuse_other_users(node, disk.directory, find_other_users(disk.directory, own))
         if writer := disk.other_writer:
             raise Refused(
                 f"{writer} wrote to {disk.directory} during the run, so the disk of {node.name} was left alone.",
@@ -40,7 +40,7 @@ def refuse_newcomers(node: Node, disks: Sequence[DataDisk], own: Sequence[int]) 
             )
 
 
-def watch(driver: Any, node: Node, alive: Callable[[], bool]) -> None:
+def watch_other_writers(driver: Any, node: Node, alive: Callable[[], bool]) -> None:
     """Notes other writers on the node's disks. They may have ended long before the fault."""
     while alive():
         with suppress(EngineError, OSError):  # the node is down, or the kernel can't report writers
@@ -52,7 +52,11 @@ def watch(driver: Any, node: Node, alive: Callable[[], bool]) -> None:
 
 def _watch_until_exit(disks: Sequence[DataDisk], own: Sequence[int], alive: Callable[[], bool]) -> None:
     main = processes.identity(own[0])
-    names = {user.pid: processes.short(user.pid) for disk in disks for user in using(disk.directory, own)}
+    names = {
+        user.pid: processes.short(user.pid)
+        for disk in disks
+        for user in find_other_users(disk.directory, own)
+    }
     by_device = {disk.disk.stat().st_dev: disk for disk in disks}
     with closing(FileEvents([disk.disk for disk in disks])) as events:
         for disk in disks:
@@ -64,20 +68,20 @@ def _watch_until_exit(disks: Sequence[DataDisk], own: Sequence[int], alive: Call
                 for pid, device, has_written in events.read(POLL_INTERVAL):
                     if has_written and pid in names and processes.status(main) != "gone":
                         by_device[device].note_other_writer(names[pid])
-                    elif not has_written and not _descends(pid, own):
+                    elif not has_written and not _is_descendant(pid, own):
                         names[pid] = processes.short(pid)
             if processes.status(main) == "gone":
                 return
 
 
-def _belongs(user: User, own: Sequence[int]) -> bool:
-    """A health check runs in the node's container, with its mounts and its working directory."""
-    if _descends(user.pid, own):
+def _belongs_to_node(user: User, own: Sequence[int]) -> bool:
+    """Returns whether the process is the node's, or only reads in its container, as a health check does."""
+    if _is_descendant(user.pid, own):
         return True
     here, of_node, of_user = (processes.link(f"/proc/{pid}/ns/pid") for pid in ("self", own[0], user.pid))
     return not of_user or (user.use is not Use.WRITES and of_user == of_node != here)
 
 
-def _descends(pid: int, own: Collection[int]) -> bool:
-    """A server may have started a child since its processes were listed."""
+def _is_descendant(pid: int, own: Collection[int]) -> bool:
+    """Returns whether the pid is in `own`, or is a child that one of them has started since."""
     return pid in own or any(ancestor in own for ancestor in processes.ancestors(pid))

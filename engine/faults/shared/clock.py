@@ -55,19 +55,19 @@ class ClockFault(Fault):
         return self.by if self.direction == "ahead" else -self.by
 
     def capture_wall(self, driver: Any, node: Node, rate: float = 1.0) -> Captured:
-        """Raises Refused where neither libfaketime has an effect on the program nor its memory can be changed."""
+        """Chooses how to shift the wall clock: by libfaketime or a memory patch. Raises Refused if neither works."""
         captured = dict(driver.capture(node))
         pid = driver.family(captured)[0]["pid"]
         environ = psutil.Process(pid).environ()
-        if path := faketime.prepared(pid, environ):
+        if path := faketime.prepared_clock_file(pid, environ):
             if rate != 1:
                 raise Refused(
                     f"{node.name} already runs under libfaketime, so its clock rate can't be changed reliably.",
                     "Leave out the rate, or start it without libfaketime.",
                 )
-            held = faketime.read_prepared(faketime.seen(pid, path))
+            held = faketime.read_prepared(faketime.path_on_host(pid, path))
             return {**captured, "way": "prepared", "file": path, "held": held}
-        if wrapping.mapped(pid, "libfaketime"):
+        if wrapping.has_mapped_file(pid, "libfaketime"):
             raise Refused(
                 f"{node.name} already runs under libfaketime, but FAKETIME_TIMESTAMP_FILE was not found in its environment.",
                 "Start it without libfaketime. "
@@ -76,9 +76,9 @@ class ClockFault(Fault):
         try:
             wrapping.refuse_elsewhere(pid)
             refuse_without_command(captured)
-            library = faketime.library(pid)
-            for process in wrapping.listening(driver.family(captured)):
-                faketime.library(process)  # the process that serves may be another program
+            library = faketime.find_library(pid)
+            for process in wrapping.ports_by_pid(driver.family(captured)):
+                faketime.find_library(process)  # the process that serves may be another program
             faketime.refuse_unreadable(psutil.Process(pid).uids().effective)
         except Refused:
             with contextlib.suppress(EngineError):
@@ -94,45 +94,45 @@ class ClockFault(Fault):
         }
 
     def capture_running(self, driver: Any, node: Node) -> Captured:
-        """For processes that keep running. Raises EngineError where their clock can't be changed."""
+        """Records processes whose clock is patched without a restart. Raises EngineError if it can't be."""
         if not float(self.by).is_integer():
             raise Refused(
                 "The clock of a running process can only be shifted by whole seconds.",
                 "Enter whole seconds, such as 5s.",
             )
         family = driver.family(driver.capture(node))
-        clock_patch.refuse(family[0])
+        clock_patch.refuse_unpatchable(family[0])
         return {"way": "patch", "family": family}
 
-    def put_under(self, driver: Any, node: Node, captured: Captured, mark: str, text: str) -> None:
-        """Puts the process under a clock that `move` changes; it starts with `text`."""
+    def start_fake_clock(self, driver: Any, node: Node, captured: Captured, mark: str, text: str) -> None:
+        """Puts the process under libfaketime with the setting `text`, and restarts it if needed."""
         if captured["way"] == "prepared":
-            self.move(driver, node, captured, mark, text)
+            self.set_fake_clock(driver, node, captured, mark, text)
             return
-        faketime.lay(mark, captured["library"], text)
+        faketime.install_files(mark, captured["library"], text)
         try:
             wrapping.restart(
                 driver,
                 node,
                 captured,
-                lambda pid: faketime.carries(pid, mark),
-                environ=faketime.environ(mark, captured["besides"]),
+                lambda pid: faketime.has_library_loaded(pid, mark),
+                environ=faketime.environment_changes(mark, captured["besides"]),
                 before=(),
                 grace=self.grace,
                 within=self.back_within,
             )
         finally:
-            faketime.note(mark, captured)
+            faketime.record_pids(mark, captured)
 
-    def move(self, driver: Any, node: Node, captured: Captured, mark: str, text: str) -> None:
+    def set_fake_clock(self, driver: Any, node: Node, captured: Captured, mark: str, text: str) -> None:
         if captured["way"] == "prepared":
-            faketime.write_prepared(_file(driver, node, captured), mark, text)
+            faketime.write_prepared(_timestamp_file(driver, node, captured), mark, text)
         else:
             faketime.set_time(mark, text)
 
     def patch(self, captured: Captured, offset: float, until: float) -> None:
-        for process in processes.grown(captured["family"]):
-            with _unless_ended(process):
+        for process in processes.current_family(captured["family"]):
+            with _ignore_errors_if_ended(process):
                 clock_patch.change(process, int(offset), until)
 
     def prolong(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
@@ -140,7 +140,7 @@ class ClockFault(Fault):
             self.patch(captured, self.offset, until)
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        if (seen := _offset_seen(driver, node, captured, mark)) is None:
+        if (seen := _read_clock_offset(driver, node, captured, mark)) is None:
             return Effect(False, "set no clock")
         pid, offset = seen
         by = f"{limit(abs(offset), 'duration').removesuffix(' 0 min')} {'ahead' if offset > 0 else 'behind'}"
@@ -148,38 +148,42 @@ class ClockFault(Fault):
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
         if captured["way"] == "patch":
-            for process in processes.grown(captured["family"]):
-                with _unless_ended(process):
+            for process in processes.current_family(captured["family"]):
+                with _ignore_errors_if_ended(process):
                     clock_patch.restore(process)
         elif captured["way"] == "prepared":
-            faketime.restore_prepared(_file(driver, node, captured), mark, captured["held"])
+            faketime.restore_prepared(_timestamp_file(driver, node, captured), mark, captured["held"])
         elif captured["way"] == "library":
-            faketime.note(mark, captured)
-            wrapping.end(driver, node, captured, lambda pid: faketime.carries(pid, mark), self.grace)
+            faketime.record_pids(mark, captured)
+            wrapping.end(
+                driver, node, captured, lambda pid: faketime.has_library_loaded(pid, mark), self.grace
+            )
             faketime.clear(mark)
         else:
-            wrapping.end(driver, node, captured, lambda pid: time_spaces.carries(pid, mark), self.grace)
-            time_spaces.file(mark).unlink(missing_ok=True)
+            wrapping.end(
+                driver, node, captured, lambda pid: time_spaces.is_in_fault_namespace(pid, mark), self.grace
+            )
+            time_spaces.marker_file(mark).unlink(missing_ok=True)
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         if captured["way"] == "patch":
             if changed := [
-                p["pid"] for p in processes.grown(captured["family"]) if clock_patch.is_changed(p)
+                p["pid"] for p in processes.current_family(captured["family"]) if clock_patch.is_changed(p)
             ]:
                 return ReadBack(False, f"the clock of pid {changed[0]} in {node.name} is still changed")
             return ReadBack(True, f"{node.name} has the clock of the host")
         if captured["way"] == "prepared":
-            if mark in (faketime.read_prepared(_file(driver, node, captured)) or ""):
+            if mark in (faketime.read_prepared(_timestamp_file(driver, node, captured)) or ""):
                 return ReadBack(False, f"{captured['file']} still sets the clock of {node.name}")
             return ReadBack(True, f"{captured['file']} has its original content again")
-        if left := _left(captured, mark):
+        if left := _describe_leftovers(captured, mark):
             return ReadBack(False, f"{node.name}: {left[0]}")
         state: ReadBack = driver.running(node, captured)
         return ReadBack(state.gone, f"{state.text}, by the clock of the host") if state.gone else state
 
 
 @contextlib.contextmanager
-def _unless_ended(process: processes.Identity) -> Iterator[None]:
+def _ignore_errors_if_ended(process: processes.Identity) -> Iterator[None]:
     """Passes on an error only if the process is still there: a short-lived child may end at any moment."""
     try:
         yield
@@ -188,37 +192,43 @@ def _unless_ended(process: processes.Identity) -> Iterator[None]:
             raise
 
 
-def _offset_seen(driver: Any, node: Node, captured: Captured, mark: str) -> tuple[int, float] | None:
+def _read_clock_offset(driver: Any, node: Node, captured: Captured, mark: str) -> tuple[int, float] | None:
     """A process of the node that is under the clock of the fault, and its offset in seconds now."""
     if captured["way"] == "patch":
-        offsets = ((p["pid"], clock_patch.offset_of(p)) for p in processes.grown(captured["family"]))
+        offsets = ((p["pid"], clock_patch.offset_of(p)) for p in processes.current_family(captured["family"]))
         return next(((pid, offset) for pid, offset in offsets if offset is not None), None)
     if captured["way"] == "prepared":
-        text = faketime.read_prepared(_file(driver, node, captured)) or ""
+        text = faketime.read_prepared(_timestamp_file(driver, node, captured)) or ""
         pid = driver.family(driver.capture(node))[0]["pid"]
         return (
-            (pid, faketime.offset_in(text)) if mark in text and wrapping.mapped(pid, "libfaketime") else None
+            (pid, faketime.offset_in(text))
+            if mark in text and wrapping.has_mapped_file(pid, "libfaketime")
+            else None
         )
     way = faketime if captured["way"] == "library" else time_spaces
-    if not (pids := wrapping.carrying(wrapping.among_new(captured, lambda pid: way.carries(pid, mark)))):
+    if not (
+        pids := wrapping.find_affected_pids(
+            wrapping.limit_to_new_processes(captured, lambda pid: way.carries(pid, mark))
+        )
+    ):
         return None
     if way is time_spaces:
         return pids[0], time_spaces.offset_of(pids[0])
     return pids[0], faketime.offset_in(faketime.time_file(mark).read_text())
 
 
-def _left(captured: Captured, mark: str) -> list[str]:
+def _describe_leftovers(captured: Captured, mark: str) -> list[str]:
     if captured["way"] == "library":
-        return faketime.left(mark)
-    pids = wrapping.carrying(lambda pid: time_spaces.carries(pid, mark))
+        return faketime.describe_leftovers(mark)
+    pids = wrapping.find_affected_pids(lambda pid: time_spaces.is_in_fault_namespace(pid, mark))
     return [f"pid {pid} has a monotonic clock of its own" for pid in pids]
 
 
-def _file(driver: Any, node: Node, captured: Captured) -> str:
+def _timestamp_file(driver: Any, node: Node, captured: Captured) -> str:
     """The timestamp file of a prepared process, which may have been restarted meanwhile."""
     pid = driver.family(captured)[0]["pid"]
-    if not wrapping.elsewhere(pid):
+    if not wrapping.is_in_container(pid):
         return str(captured["file"])
     with contextlib.suppress(EngineError):
         pid = driver.family(driver.capture(node))[0]["pid"]
-    return faketime.seen(pid, captured["file"])
+    return faketime.path_on_host(pid, captured["file"])

@@ -61,7 +61,7 @@ class DnsFault(Fault):
         """What our name server does with the queries."""
 
     def whom(self, nodes: list[str]) -> str:
-        """`n1`, or `the host of n1`, followed by the names unless all are meant."""
+        """Describes the target, such as `n1` or `the host of n1 for db.internal`."""
         host = "the host of " if self.scope == "host" else ""
         return f"{host}{join(nodes)}" + ("" if self.names == ["*"] else f" for {join(self.names)}")
 
@@ -77,22 +77,22 @@ class DnsFault(Fault):
         return ""
 
     def _may_end(self, driver: Any, node: Node) -> bool:
-        """A process with a mount namespace of its own keeps running."""
+        """Returns whether the fault restarts the process. One with its own mount namespace keeps running."""
         if self.scope == "host" or isinstance(driver, RemoteDriver) or not driver.offers(Wrap):
             return False
         with suppress(EngineError):
-            return not wrapping.elsewhere(driver.find(node))
+            return not wrapping.is_in_container(driver.find(node))
         return True
 
     def capture(self, driver: Any, node: Node) -> Captured:
         captured = dict(driver.capture(node))
         main = driver.family(captured)[0]
         pid = os.getpid() if self.scope == "host" else main["pid"]
-        path = resolver.target(pid)
+        path = resolver.real_path(pid)
         captured |= {
             "path": path,
             "main": main,
-            "way": self._way(driver, node, pid, path),
+            "way": self._choose_way(driver, node, pid, path),
             "missing": (text := resolver.read(pid, path)) is None,
             "text": text,
             "upstreams": resolver.servers(text),
@@ -103,7 +103,8 @@ class DnsFault(Fault):
             captured["ports"] = wrapping.ports(node, driver.family(captured))
         return captured
 
-    def _way(self, driver: Any, node: Node, pid: int, path: str) -> str:
+    def _choose_way(self, driver: Any, node: Node, pid: int, path: str) -> str:
+        """Returns where to replace resolv.conf: `host`, `inside` a container, or by a `restart`. May raise Refused."""
         if self.scope == "host":
             if needed := resolver.own_names(os.environ):
                 raise Refused(
@@ -124,26 +125,29 @@ class DnsFault(Fault):
         return "restart"
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
+        """Starts chaosboard's name server, and points the node's resolv.conf at it."""
         path, way = captured["path"], captured["way"]
         pid = os.getpid() if way == "host" else captured["main"]["pid"]
-        ours = resolver.lay(mark, resolver.ours(captured["text"], captured["address"], mark))
+        ours = resolver.write_replacement(
+            mark, resolver.replace_servers(captured["text"], captured["address"], mark)
+        )
         if captured["missing"]:
-            resolver.make(pid, path)
+            resolver.create_placeholder(pid, path)
         actor.start(mark)
         if way == "restart":
             wrapping.restart(
                 driver,
                 node,
                 captured,
-                lambda pid: _apart(pid, mark),
+                lambda pid: _is_in_fault_namespace(pid, mark),
                 environ={},
-                before=resolver.before(mark, path),
+                before=resolver.command_prefix(mark, path),
                 grace=self.grace,
                 within=self.back_within,
             )
             return
         mounts.bind(pid, ours, path)
-        if not mounts.carries(pid, mark):
+        if not mounts.has_marked_mount(pid, mark):
             raise EngineError(f"Could not mount a replacement over {path} of {node.name}.")
 
     def act(self, driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
@@ -157,37 +161,37 @@ class DnsFault(Fault):
         return True
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        """Without a lookup the fault has tested nothing: a cache can't be told from a resolver that bypasses ours."""
+        """Counts the lookups that were hit. Without any, the node may cache names or bypass the fault."""
         if not mounts.holders(mark):
             return Effect(False)
         ask = partial(name_server.hits, captured["address"])
         inside = captured["way"] == "inside"
         hits = networks.inside(f"/proc/{captured['main']['pid']}/ns/net", ask) if inside else ask()
         if hits is None:
-            return Effect(None if actor.left(mark) else False)
+            return Effect(None if actor.describe_processes(mark) else False)
         return Effect.counted(True, hits, "lookup")
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
         if captured["way"] == "restart":
-            wrapping.end(driver, node, captured, lambda pid: _apart(pid, mark), self.grace)
+            wrapping.end(driver, node, captured, lambda pid: _is_in_fault_namespace(pid, mark), self.grace)
         for pid in mounts.holders(mark):
             mounts.unbind(pid, mark)
         actor.end(mark)
         if captured["missing"]:
-            resolver.unmake(
+            resolver.remove_placeholder(
                 os.getpid() if captured["way"] != "inside" else captured["main"]["pid"], captured["path"]
             )
-        resolver.file(mark).unlink(missing_ok=True)
+        resolver.replacement_file(mark).unlink(missing_ok=True)
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         if pids := mounts.holders(mark):
             return ReadBack(
                 False, f"pid {pids[0]} still sees chaosboard's file in place of {captured['path']}"
             )
-        if left := actor.left(mark):
+        if left := actor.describe_processes(mark):
             return ReadBack(False, f"the name server of the fault is still there: {join(left)}")
-        if resolver.file(mark).exists():
-            return ReadBack(False, f"the file {resolver.file(mark)} is still there")
+        if resolver.replacement_file(mark).exists():
+            return ReadBack(False, f"the file {resolver.replacement_file(mark)} is still there")
         asked = f"DNS lookups go to {join(captured['upstreams'])} again"
         if captured["way"] != "restart":
             return ReadBack(True, asked)
@@ -195,7 +199,7 @@ class DnsFault(Fault):
         return ReadBack(answer.gone, f"{answer.text}; {asked}") if answer.gone else answer
 
 
-def _apart(pid: int, mark: str) -> bool:
+def _is_in_fault_namespace(pid: int, mark: str) -> bool:
     """Whether `pid` was started again in a mount namespace of the fault."""
     own = wrapping.namespace(os.getpid(), "mnt")
-    return wrapping.namespace(pid, "mnt") not in ("", own) and mounts.carries(pid, mark)
+    return wrapping.namespace(pid, "mnt") not in ("", own) and mounts.has_marked_mount(pid, mark)

@@ -6,20 +6,20 @@ from engine.target import Node
 from engine.target.capabilities import Captured, Effect, ReadBack
 
 
-def victim(node: Node, captured: Captured) -> str:
-    """`pid 4711` of a process of this host, else the name of the node."""
+def describe_victim(node: Node, captured: Captured) -> str:
+    """Returns `pid 4711` for a process of this host, or else the node's name."""
     family = captured.get("family")
     return f"pid {family[0]['pid']}" if family else node.name
 
 
-def down(driver: Any, node: Node, captured: Captured, verb: str) -> Effect:
-    """Holds from the end of the node until it works again, with all that stopped along with it."""
+def measure_downtime(driver: Any, node: Node, captured: Captured, verb: str) -> Effect:
+    """Measures a fault that ends a node. It is in effect until the node and its dependents work again."""
     now: ReadBack = driver.works(node, captured)
     if now.gone is None:
         return Effect(None, now.text)
     if now.untouched:
-        return Effect(False, f"did not end {victim(node, captured)}")
-    text = f"{verb} {victim(node, captured)}"
+        return Effect(False, f"did not end {describe_victim(node, captured)}")
+    text = f"{verb} {describe_victim(node, captured)}"
     if now.gone:
         return Effect(False, text, ended=True)
     # A node that is starting may answer before its driver says that it works.
@@ -34,11 +34,11 @@ def must_fall_silent(captured: Captured) -> bool:
     return not captured.get("may_answer_when_down")
 
 
-def restarted(driver: Any, node: Node, captured: Captured) -> Effect:
-    """Holds as soon as the captured process or container has ended, whatever runs in its place."""
+def measure_restart(driver: Any, node: Node, captured: Captured) -> Effect:
+    """Measures a restart. It is in effect once the captured process or container has ended."""
     now: ReadBack = driver.running(node, captured)
     if now.gone is None:
         return Effect(None, now.text)
     if now.untouched:
-        return Effect(False, f"did not end {victim(node, captured)}")
-    return Effect(True, f"{'restarted' if now.gone else 'stopped'} {victim(node, captured)}")
+        return Effect(False, f"did not end {describe_victim(node, captured)}")
+    return Effect(True, f"{'restarted' if now.gone else 'stopped'} {describe_victim(node, captured)}")

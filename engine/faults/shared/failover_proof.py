@@ -25,16 +25,16 @@ class Change(NamedTuple):
 def capture(driver: Identify, nodes: Sequence[Node]) -> Captured:
     """Returns the server that takes the writes now. Raises Refused if a change of it would prove nothing."""
     readings = READINGS if len(nodes) == 1 else 1
-    found = [server for _ in range(readings) for server in _servers(driver, nodes)]
+    found = [server for _ in range(readings) for server in _identify_servers(driver, nodes)]
     writers = {server.id: server for server in found if server.takes_writes}
     if not writers:
         raise Refused(
-            f"{_addresses(nodes)} takes no writes, so a failover can't be seen there.",
+            f"{_describe_addresses(nodes)} takes no writes, so a failover can't be seen there.",
             "Use the address of the primary, not that of the readers.",
         )
     if len(writers) > 1:
         raise Refused(
-            f"Several servers take writes at {_addresses(nodes)}, so a failover can't be seen there.",
+            f"Several servers take writes at {_describe_addresses(nodes)}, so a failover can't be seen there.",
             "Use the address of a single primary.",
         )
     (writer,) = writers.values()
@@ -42,11 +42,11 @@ def capture(driver: Identify, nodes: Sequence[Node]) -> Captured:
 
 
 def change_since(driver: Identify, nodes: Sequence[Node], captured: Captured) -> Change:
-    """A server that has started at the place of the captured one may only have been restarted."""
-    before, address = Server(**captured["server"]), _addresses(nodes)
+    """Returns whether another server takes the writes now. A mere restart of the same one does not count."""
+    before, address = Server(**captured["server"]), _describe_addresses(nodes)
     elapsed = time.monotonic() - captured["asked_at"]
     try:
-        writers = [server for server in _servers(driver, nodes) if server.takes_writes]
+        writers = [server for server in _identify_servers(driver, nodes) if server.takes_writes]
     except EngineError:
         return Change(False, f"left {address} without an answer")
     for server in writers:
@@ -64,13 +64,13 @@ def change_since(driver: Identify, nodes: Sequence[Node], captured: Captured) ->
     return Change(False, f"did not change the server behind {address}")
 
 
-def _servers(driver: Identify, nodes: Sequence[Node]) -> list[Server]:
-    """Raises the last error if no node answers."""
+def _identify_servers(driver: Identify, nodes: Sequence[Node]) -> list[Server]:
+    """Asks each node which server it is. Raises the last error if none answers."""
     servers, failure = [], EngineError("No node has an address.")
     for node in nodes:
         try:
             server = driver.identify(node)
-            servers.append(replace(server, place=f"{server.place} at {_looked_up(node)}"))
+            servers.append(replace(server, place=f"{server.place} at {_resolve_ips(node)}"))
         except EngineError as error:
             failure = error
     if not servers:
@@ -78,7 +78,7 @@ def _servers(driver: Identify, nodes: Sequence[Node]) -> list[Server]:
     return servers
 
 
-def _looked_up(node: Node) -> str:
+def _resolve_ips(node: Node) -> str:
     try:
         records = socket.getaddrinfo(*node.own_endpoint, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError):
@@ -86,5 +86,5 @@ def _looked_up(node: Node) -> str:
     return ", ".join(sorted({str(address[0]) for *_, address in records}))
 
 
-def _addresses(nodes: Sequence[Node]) -> str:
+def _describe_addresses(nodes: Sequence[Node]) -> str:
     return nodes[0].address if len(nodes) == 1 else join([node.name for node in nodes])

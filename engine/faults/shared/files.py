@@ -112,11 +112,11 @@ class OnData(Fault):
             driver.start(node, captured)
         except EngineError as error:
             return f"{node.name} does not start with the changed files: {error}"
-        if self.lives(driver, node, captured):
+        if self.survives_watch_time(driver, node, captured):
             return ""
         return f"{node.name} exited after starting with the changed files"
 
-    def lives(self, driver: Any, node: Node, captured: Captured) -> bool:
+    def survives_watch_time(self, driver: Any, node: Node, captured: Captured) -> bool:
         """Whether the node runs for `watch` seconds."""
         end = time.monotonic() + self.watch
         while driver.running(node, captured).gone is not False:
@@ -162,21 +162,21 @@ class OnFiles(OnData):
         """The files in the order in which they are damaged."""
 
     def suits(self, directory: Path) -> bool:
-        return bool(self.matching(directory))
+        return bool(self.matching_files(directory))
 
     def consider(self, directory: Path, size: int) -> None:
-        if not self.matching(directory):
+        if not self.matching_files(directory):
             raise NotYet(
                 f"No non-empty file matches {' '.join(self.files)} in {directory}.",
                 "Correct `files`, or write some data first.",
             )
 
-    def matching(self, directory: Path) -> list[Path]:
+    def matching_files(self, directory: Path) -> list[Path]:
         """The files that match and are not empty; links are not followed."""
         paths = []
         for folder, _, names in os.walk(directory):
             for path in (Path(folder, name) for name in names):
-                if self._matches(str(path.relative_to(directory)), path.name) and _holds(path):
+                if self._matches(str(path.relative_to(directory)), path.name) and _is_nonempty_file(path):
                     paths.append(path)
         return paths
 
@@ -184,6 +184,7 @@ class OnFiles(OnData):
         return any(fnmatch.fnmatch(name, pattern) for name in names for pattern in self.files)
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str:
+        """Stops the node, swaps in a copy of its directory with damaged files, and starts it."""
         aside = self.aside(captured, mark)
         aside.begin()
         self.stop(driver, node, captured)
@@ -202,7 +203,7 @@ class OnFiles(OnData):
 
     def _damage_some(self, directory: Path) -> list[str]:
         hit: list[str] = []
-        for path in self.order(self.matching(directory)):
+        for path in self.order(self.matching_files(directory)):
             if (not self.count or len(hit) < self.count) and self.damage(path):
                 hit.append(str(path.relative_to(directory)))
         if not hit:
@@ -215,7 +216,7 @@ class OnFiles(OnData):
         aside, changed = self.aside(captured, mark), list[str]()
         if aside.left():
             if not (self.keep and self._stays_up(driver, node, captured, aside)):
-                changed = self._put_back(driver, node, captured, aside)
+                changed = self._restore_original_files(driver, node, captured, aside)
             aside.save_original(aside.refused, aside.kept)
             aside.remove()
         if aside.original.exists():
@@ -230,8 +231,11 @@ class OnFiles(OnData):
         """Whether the node stays up on its damaged files, so that the old ones need not return."""
         return aside.directory.exists() and not self.start(driver, node, captured)
 
-    def _put_back(self, driver: Any, node: Node, captured: Captured, aside: Aside) -> list[str]:
-        """Puts the old files back; where the node lived on the damaged ones and does not on these, those.
+    def _restore_original_files(self, driver: Any, node: Node, captured: Captured, aside: Aside) -> list[str]:
+        """Restores the original files, and returns those that something changed while they were set aside.
+
+        If the node ran on the damaged files but not on the original ones, it gets the damaged ones back. A member of a
+        Raft group is such a node: its peers know what it agreed to since.
 
         A member of a Raft group is such a node: its peers know what it agreed to since. Gives the old
         files that somebody changed while they were aside.
@@ -253,7 +257,7 @@ class OnFiles(OnData):
         return changed
 
     def _stays_down(self, driver: Any, node: Node, captured: Captured) -> bool:
-        """Whether the node does not stay up, twice: once, somebody else may have ended it just then."""
+        """Returns whether the node fails to stay up twice. Once, something else may have ended it."""
         return all(self.start(driver, node, captured) for _ in range(2))
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
@@ -287,16 +291,16 @@ def mention_original(aside: Aside) -> str:
     return f"; its original files are in {aside.original}" if aside.original.exists() else ""
 
 
-def _holds(path: Path) -> bool:
+def _is_nonempty_file(path: Path) -> bool:
     seen = path.lstat()
     return stat.S_ISREG(seen.st_mode) and seen.st_size > 0
 
 
-def patterns(files: Sequence[str]) -> str:
+def describe_patterns(files: Sequence[str]) -> str:
     return "files" if list(files) == ["*"] else " ".join(files)
 
 
-def written(path: Path) -> int:
+def size_without_padding(path: Path) -> int:
     """The size of a file without the zeros at its end: some systems preallocate their files."""
     with open(path, "rb") as file:
         end = file.seek(0, os.SEEK_END)

@@ -11,7 +11,7 @@ from engine.errors import EngineError
 from engine.formats.text import join
 from engine.host import processes
 from engine.host.network import networks, ports
-from engine.host.network.segments import Ends, packed, text_of
+from engine.host.network.segments import Ends, pack_address, text_of
 from engine.host.network.tcp_sockets import Sockets
 from engine.target import Node, split_address
 from engine.target.capabilities import Captured
@@ -19,7 +19,7 @@ from engine.target.capabilities import Captured
 SETTLING = 1.0  # seconds after the injection in which a node may still handle what was sent before
 
 
-def electors(node: Node, captured: Captured, injected_at: float) -> str:
+def find_elector_leak(node: Node, captured: Captured, injected_at: float) -> str:
     """Names the electors that the node has heard, unless they are a minority that was left on its side."""
     span = time.time() - injected_at - SETTLING
     connected = managers.electors(node)
@@ -35,11 +35,11 @@ def electors(node: Node, captured: Captured, injected_at: float) -> str:
     return f"the {managers.usual(node.kind).coordinator} at {join(hosts)}" if hosts else ""
 
 
-def of_calls(node: Node, calls: Captured, injected_at: float) -> str:
-    """Says so if the node has received data from the destination of its blocked calls."""
+def find_call_leak(node: Node, calls: Captured, injected_at: float) -> str:
+    """Describes the leak if the node has received data from the blocked destination, or returns ""."""
     addresses = calls.get("links") or calls.get("addresses", ())
     meant = {
-        (packed(number), port)
+        (pack_address(number), port)
         for host, port in map(split_address, addresses)
         for number in calls.get("found", {}).get(host.lower(), [host])
     }
@@ -53,7 +53,7 @@ def of_calls(node: Node, calls: Captured, injected_at: float) -> str:
     return ""
 
 
-def of_nodes(
+def find_peer_leaks(
     node: Node, packets: Captured, direction: str, injected_at: float
 ) -> tuple[list[str], list[str]]:
     """Names the peers that have reached the node over TCP, and what the node itself has reached."""
@@ -73,19 +73,25 @@ def of_nodes(
         if direction != "from-node":
             received = connections.held_by(pids, connections.receiving)
             callers += [name for name, peer in neighbors.items() if connections.come_from(peer, received)]
-            callers += [name for name in _by_address(packets, received, sides) if name not in callers]
-            called += _coordinators(packets, connections.held_by(own.managers, received))
+            callers += [name for name in _peers_by_address(packets, received, sides) if name not in callers]
+            called += _reached_coordinators(packets, connections.held_by(own.managers, received))
         if direction != "to-node":
             called += [
-                name for name, peer in neighbors.items() if _has_heard(peer, pids, packets, connections)
+                name
+                for name, peer in neighbors.items()
+                if _has_received_from_node(peer, pids, packets, connections)
             ]
     return callers, called
 
 
 def _neighbors(own: list[int], peers: dict[str, followed_node.FollowedNode]) -> dict[str, list[int]]:
     """Returns the processes of the peers that run in the node's network."""
-    network = networks.home(own[0])
-    near = {name: peer.family() for name, peer in peers.items() if network in map(networks.home, peer.pids)}
+    network = networks.inode_or_zero(own[0])
+    near = {
+        name: peer.family()
+        for name, peer in peers.items()
+        if network in map(networks.inode_or_zero, peer.pids)
+    }
     return {name: pids for name, pids in near.items() if {*pids}.isdisjoint(own)}
 
 
@@ -104,7 +110,7 @@ class _Connections:
     """
 
     def __init__(self, pid: int, injected_at: float, *, by_proxy: bool) -> None:
-        is_elsewhere = networks.elsewhere(pid)
+        is_elsewhere = networks.is_in_other_network(pid)
         self._sockets = networks.inside(f"/proc/{pid}/ns/net", Sockets) if is_elsewhere else Sockets()
         span = time.time() - injected_at - SETTLING
         self.receiving = dict(self._sockets.receiving(span, only_data=by_proxy))
@@ -122,32 +128,34 @@ class _Connections:
         self._sockets.close()
 
 
-def _has_heard(peer: list[int], node: list[int], packets: Captured, connections: _Connections) -> bool:
+def _has_received_from_node(
+    peer: list[int], node: list[int], packets: Captured, connections: _Connections
+) -> bool:
     """Whether a peer in the same network has received something from the node, directly or through its link."""
     received = connections.held_by(peer, connections.receiving)
-    return connections.come_from(node, received) or _pass(packets.get("doors", ()), received)
+    return connections.come_from(node, received) or _uses_any_link(packets.get("doors", ()), received)
 
 
-def _pass(doors: Iterable[str], connections: Iterable[Ends]) -> bool:
+def _uses_any_link(doors: Iterable[str], connections: Iterable[Ends]) -> bool:
     door_ports = {split_address(door)[1] for door in doors}
     return any(ends.destination_port in door_ports for ends in connections)
 
 
-def _by_address(
+def _peers_by_address(
     packets: Captured, received: list[Ends], peers: dict[str, followed_node.FollowedNode]
 ) -> Iterator[str]:
     """Yields the peers from whose links or addresses these connections of the node come."""
     if "doors" in packets:
-        yield from (name for name, doors in packets["peers"].items() if _pass(doors, received))
+        yield from (name for name, doors in packets["peers"].items() if _uses_any_link(doors, received))
     elif "mine" in packets and not packets["alike"]:
-        senders = {text_of(ends.destination) for ends in received if _is_meant(packets, ends)}
+        senders = {text_of(ends.destination) for ends in received if _should_be_blocked(packets, ends)}
         for name, addresses in packets["peers"].items() if senders else ():
             if senders.intersection([*addresses, *_new_addresses(peers.get(name), packets)]):
                 yield name
 
 
-def _is_meant(packets: Captured, ends: Ends) -> bool:
-    """On a host of its own, the node may call other services of a peer's host. Lifelines are never blocked."""
+def _should_be_blocked(packets: Captured, ends: Ends) -> bool:
+    """Returns whether the partition covers the connection. Vital ports and a shared host's other services pass."""
     used = {ends.source_port, ends.destination_port}
     if _stays_inside(packets, ends) or used & {
         *packets["spared"],
@@ -160,15 +168,18 @@ def _is_meant(packets: Captured, ends: Ends) -> bool:
 
 
 def _new_addresses(peer: followed_node.FollowedNode | None, packets: Captured) -> list[str]:
-    """A container may get another address when it restarts."""
+    """Returns the addresses of a peer's container that has restarted, since they may have changed."""
     with suppress(EngineError):
         pids = peer.family() if peer and peer.has_restarted else []
-        if pids and networks.number(pids[0]) not in (networks.number(), packets["namespace"]):
+        if pids and networks.namespace_inode(pids[0]) not in (
+            networks.namespace_inode(),
+            packets["namespace"],
+        ):
             return networks.addresses(f"/proc/{pids[0]}/ns/net")
     return []
 
 
-def _coordinators(packets: Captured, of_manager: list[Ends]) -> list[str]:
+def _reached_coordinators(packets: Captured, of_manager: list[Ends]) -> list[str]:
     """Names what has answered a manager that was to be cut off, other than the members of its cluster."""
     if "member_ports" not in packets:
         return []
@@ -179,7 +190,7 @@ def _coordinators(packets: Captured, of_manager: list[Ends]) -> list[str]:
 
 
 def _stays_inside(packets: Captured, ends: Ends) -> bool:
-    """What shares a container or a pod with the node is on its side."""
+    """Returns whether the connection stays within the node's own container or pod."""
     is_local = ends.source == ends.destination or ipaddress.ip_address(ends.destination).is_loopback
     return is_local and not packets.get("shared")
 

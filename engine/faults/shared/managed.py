@@ -31,10 +31,14 @@ class ManagedRestart(Fault):
 
     def capture(self, driver: Any, node: Node) -> Captured:
         captured = super().capture(driver, node)
-        return {**captured, **node_supervision.of(driver, node, captured).capture(), "observed": {}}
+        return {
+            **captured,
+            **node_supervision.supervision_for(driver, node, captured).capture(),
+            "observed": {},
+        }
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
-        node_supervision.of(driver, node, captured).start()
+        node_supervision.supervision_for(driver, node, captured).start()
 
     def read_back(self, driver: Restart, node: Node, captured: Captured, mark: str) -> ReadBack:
         return driver.works(node, captured)

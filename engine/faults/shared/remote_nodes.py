@@ -30,14 +30,14 @@ def rehearse(fault: Fault, driver: RemoteDriver, node: Node, peers: Sequence[Nod
         if "rehearse" in driver.ask({"do": "hello"}).get("messages", ()):
             raise
         if answers.get("electors"):
-            raise _too_old(driver, node) from None
+            raise _agent_too_old_error(driver, node) from None
         answer = {}
     risks_data = answers.get("led", {}).get("followers") or fault.breaks == "Disks and files"
     if risks_data and ends_node(fault.required(), driver) and not answer.get("guards_data"):
-        raise _too_old(driver, node)
+        raise _agent_too_old_error(driver, node)
 
 
-def _too_old(driver: RemoteDriver, node: Node) -> Refused:
+def _agent_too_old_error(driver: RemoteDriver, node: Node) -> Refused:
     host = driver.ask({"do": "hello"})["host"]
     return Refused(
         f"The agent on {host} is too old for this fault on {node.name}.", "Upgrade chaosboard there."

@@ -29,13 +29,13 @@ _INSTALLED = re.compile(r"^(?:.*/)?(?:site-packages|dist-packages|node_modules|g
 
 
 def read(text: str, root: str = "", own: Sequence[str] = ()) -> Trace | None:
-    """Returns None if the text has no frames.
+    """Parses a stack or traceback, and finds its innermost own frame. Returns None without frames.
 
     `root` is the working directory of the process. `own` names the application's packages, which tell its code from
     libraries in Java and among installed packages, and the folders of its other code. No file elsewhere is own.
     """
-    application = Application.of(root, own)
-    lines = [line[:MAX_LINE].rstrip() for line in _COLOR.sub("", _unwrapped(text)).splitlines()]
+    application = Application.from_own_names(root, own)
+    lines = [line[:MAX_LINE].rstrip() for line in _COLOR.sub("", _unescape_traceback(text)).splitlines()]
     found: dict[str, list[Stack]] = {
         name: reader.stacks(lines, application) for name, reader in LANGUAGES.items()
     }
@@ -55,18 +55,21 @@ def read(text: str, root: str = "", own: Sequence[str] = ()) -> Trace | None:
                 )
     launchers = [name.removeprefix(ANY_PACKAGE) for name in own if name.startswith(ANY_PACKAGE)]
     for stack in reversed(stacks) if launchers and language in _KNOWN else ():
-        if package := _served(language, stack, launchers):
+        if package := _guess_own_package(language, stack, launchers):
             return read(text, root, [package, *application.folders])
     return Trace(language, tuple(stacks[-1].frames), None, "", error, None, stacks[-1].is_wait, emitter)
 
 
 def read_stack(text: str, root: str, own: Sequence[str]) -> Trace | None:
-    """For a stack that was taken from the process. Unlike a log, it can't name a file that the process doesn't run."""
+    """Parses a stack that was taken from the process, so the application's files may be anywhere.
+
+    Unlike a log, such a stack can't name a file that the process doesn't run.
+    """
     return read(text, root, [*own, ANYWHERE])
 
 
-def _served(language: str, stack: Stack, launchers: Sequence[str]) -> str:
-    """The package outside the runtime and known libraries that a server has called. Those that it calls are libraries."""
+def _guess_own_package(language: str, stack: Stack, launchers: Sequence[str]) -> str:
+    """Returns the unknown package that a server has called. Those that it calls in turn are libraries."""
     found, packages = "", _KNOWN[language]
     for name in filter(None, map(LANGUAGES[language].package, stack.frames)):
         is_launcher = any(f"{name}.".startswith(f"{each}.") for each in launchers)
@@ -77,19 +80,19 @@ def _served(language: str, stack: Stack, launchers: Sequence[str]) -> str:
     return found
 
 
-def _unwrapped(text: str) -> str:
-    """Structured logs hold a traceback in one line, as a string with escapes."""
+def _unescape_traceback(text: str) -> str:
+    """Restores the lines of a traceback that a structured log holds as one string with escapes."""
     if "\n" in text.strip():
         return text
     try:
-        return "\n".join(_strings(json.loads(text[text.index("{") :]))) or text
+        return "\n".join(_nested_strings(json.loads(text[text.index("{") :]))) or text
     except (ValueError, RecursionError):
         return re.sub(r'\\([nt"/\\])', lambda match: {"n": "\n", "t": "\t"}.get(match[1], match[1]), text)
 
 
-def _strings(value: object) -> Iterator[str]:
+def _nested_strings(value: object) -> Iterator[str]:
     if isinstance(value, str):
         yield value
     elif isinstance(value, dict | list):
         for item in value.values() if isinstance(value, dict) else value:
-            yield from _strings(item)
+            yield from _nested_strings(item)

@@ -31,13 +31,14 @@ _SHARED_DOMAIN = re.compile(
 
 
 def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
+    """Parses an exception and its causes, outermost first. Suppressed exceptions are left out."""
     matches = [_FRAME.match(line) for line in lines]
-    packages = list(application.packages) or _witnessed([match for match in matches if match])
+    packages = list(application.packages) or _package_of_main([match for match in matches if match])
     chain, suppressed = [Stack()], False
     for line, match in zip(lines, matches, strict=True):
         if match:
             if not suppressed:
-                chain[-1].frames.append(_frame(match, packages, certain=bool(application.packages)))
+                chain[-1].frames.append(_make_frame(match, packages, certain=bool(application.packages)))
         elif line.startswith("Caused by: "):
             chain.append(Stack(line.removeprefix("Caused by: ")))
             suppressed = False
@@ -51,6 +52,7 @@ def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
 
 
 def call(frame: Frame) -> str:
+    """Returns the frame's class and method, without the package."""
     return ".".join(frame.function.split(".")[-2:])
 
 
@@ -59,7 +61,7 @@ def package(frame: Frame) -> str:
 
 
 def is_launcher(name: str) -> bool:
-    """Whether the class or package belongs to a runtime, server or build tool that starts applications."""
+    """Returns whether the class or package is of a runtime, server or tool that starts applications."""
     return bool(_LAUNCHERS.match(name))
 
 
@@ -68,20 +70,21 @@ def has_domain(package: str) -> bool:
 
 
 def organization(package: str) -> str:
-    """`com.shop` of `com.shop.prices`, and `io.github.anna` of `io.github.anna.shop`."""
+    """Returns `com.shop` for `com.shop.prices`, and `io.github.anna` for `io.github.anna.shop`."""
     parts = package.split(".")
     if _SHARED_DOMAIN.match(package):
         return ".".join(parts[:3])
     return ".".join(parts[:2]) if has_domain(package) else parts[0]
 
 
-def _witnessed(matches: Sequence[re.Match[str]]) -> list[str]:
-    """A `main` that another `main` has called wins: the outer one is a launcher."""
+def _package_of_main(matches: Sequence[re.Match[str]]) -> list[str]:
+    """Returns the package of the innermost `main` as a list, since an outer `main` is a launcher."""
     mains = [match for match in matches if match["method"] == "main" and not is_launcher(match["type"])]
     return [match["type"].rpartition(".")[0] for match in mains[:1]]
 
 
-def _frame(match: re.Match[str], packages: Sequence[str], *, certain: bool) -> Frame:
+def _make_frame(match: re.Match[str], packages: Sequence[str], *, certain: bool) -> Frame:
+    """Builds a frame and decides whether it is own. `certain` says that the process named `packages`."""
     package, line = match["type"].rpartition(".")[0], int(match["line"] or 0)
     is_noted = bool(match["classes"]) and (not certain or any(p.startswith(ANY_PACKAGE) for p in packages))
     is_own = not package or is_noted or any(f"{package}.".startswith(f"{p}.") for p in packages)

@@ -12,13 +12,13 @@ class Known(NamedTuple):
         return bool(self.servers.match(package) or self.libraries.match(package))
 
 
-def _known(servers: str, libraries: str) -> Known:
-    """A name stands for its plug-ins and subpackages too, as `django` does for `django_redis`."""
+def _compile_names(servers: str, libraries: str) -> Known:
+    """Compiles the names to patterns. `django` also matches plug-ins such as `django_redis`."""
     names = ("|".join(map(re.escape, words.split())) for words in (servers, libraries))
     return Known(*(re.compile(rf"@?(?:{each})(?:$|[-_./])") for each in names))
 
 
-PYTHON = _known(
+PYTHON = _compile_names(
     """aiohttp arq bottle celery channels cheroot cherrypy daphne django dramatiq falcon fastapi faststream flask
     granian gunicorn huey hypercorn litestar pyramid quart rest_framework rq sanic starlette streamlit taskiq tornado
     twisted uvicorn uwsgi waitress werkzeug
@@ -30,7 +30,7 @@ PYTHON = _known(
     pymemcache pymongo pymysql redis requests sqlalchemy sqlmodel tenacity trio typer urllib3 uvloop valkey vine
     websockets whitenoise wrapt""",
 )
-NODE = _known(
+NODE = _compile_names(
     """adonisjs apollo bull bullmq connect express fastify feathersjs graphql hapi hono koa loopback medusajs nestjs
     next nuxt remix-run restify router socket.io strapi sveltejs trpc
     babel concurrently corepack cross-env dd-trace dotenv dotenvx forever jest newrelic nodemon npm npx nx
@@ -39,7 +39,7 @@ NODE = _known(
     grpc ioredis kafkajs knex lodash mariadb mikro-orm mongodb mongoose mysql mysql2 nats node-fetch nodemailer pg
     pino postgres prisma redis request rxjs sequelize smithy superagent tarn tslib typeorm undici winston ws""",
 )
-RUBY = _known(
+RUBY = _compile_names(
     """actioncable actionpack activejob delayed_job falcon good_job grape hanami passenger pitchfork puma rack rackup
     rails railties resque roda sidekiq sinatra solid_queue thin unicorn warden webrick
     bootsnap bundle bundler datadog ddtrace foreman newrelic opentelemetry rake sentry spring thor zeitwerk""",
@@ -48,7 +48,7 @@ RUBY = _known(
     mail mongo mongoid monitor mysql2 net nio4r openssl pg redis request_store rest-client sequel sqlite3 tilt
     timeout trilogy typhoeus""",
 )
-JAVA = _known(
+JAVA = _compile_names(
     """com.sun.net.httpserver java.lang.reflect javax.servlet jakarta.servlet akka play winstone weblogic fish.payara
     com.linecorp.armeria io.dropwizard io.helidon io.javalin io.ktor io.micronaut io.quarkus io.undertow io.vertx
     org.apache.catalina org.apache.coyote org.apache.cxf org.apache.felix org.apache.karaf org.apache.pekko

@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 from urllib.parse import unquote
 
-from engine.formats.stack_traces.trace import Application, Frame, Stack, without_detours
+from engine.formats.stack_traces.trace import Application, Frame, Stack, resolve_parent_steps
 
 _FRAME = re.compile(r"\s+at (?:async )?(?:([^/(]+?) \()?([^\s\d].*?):(\d+):\d+\)?(?: \{|,)?$")
 _THROWN_AT = re.compile(r"((?:file://)?/.+\.[cm]?[jt]sx?):(\d+)$")
@@ -20,17 +20,18 @@ _FOREIGN = re.compile(
 
 
 def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
+    """Parses an error and its causes, outermost first."""
     chain, thrown, emitter = [Stack()], list[Frame](), ""
     for line in lines:
         if match := _FRAME.match(line):
-            chain[-1].frames.append(_frame(match[2], match[3], match[1] or "", application))
+            chain[-1].frames.append(_make_frame(match[2], match[3], match[1] or "", application))
         elif line.lstrip().lower().startswith(("[cause]:", "cause:", "caused by:", "[errors]:")):
             chain.append(Stack())
         elif match := _EMITTED.match(line):
             emitter = match[1] or "EventEmitter"
         elif not chain[0].frames:
             if match := _THROWN_AT.match(line):
-                thrown = [_frame(match[1], match[2], "", application)]
+                thrown = [_make_frame(match[1], match[2], "", application)]
             elif error := _ERROR.search(line):
                 chain[0].error = error[0]
     for stack in chain:  # a function that only makes the error object tells less than its caller
@@ -42,6 +43,7 @@ def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
 
 
 def call(frame: Frame) -> str:
+    """Returns the name of a library frame's function, after its package if it has one."""
     function = re.sub(r"<computed> \[as (.+)\]", r"\1", frame.function).partition(" [as ")[0]
     if name := package(frame):
         return f"{name}.{function.rpartition('.')[2]}" if function else name
@@ -56,10 +58,10 @@ def package_of(file: str) -> str:
     return match[1] if (match := _INSTALLED.match(file)) else ""
 
 
-def _frame(file: str, line: str, function: str, application: Application) -> Frame:
+def _make_frame(file: str, line: str, function: str, application: Application) -> Frame:
     if file.startswith("file://"):
         file = unquote(file.removeprefix("file://").partition("?")[0])
-    file = without_detours(file)
+    file = resolve_parent_steps(file)
     is_own = file.startswith("/") and "[eval" not in file and application.owns(file, _FOREIGN)
     if (installed := _INSTALLED.match(file)) and application.has(installed[1]):
         is_own = not _FOREIGN.search(installed[2])

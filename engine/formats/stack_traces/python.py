@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 
 from engine.formats.stack_traces import known
-from engine.formats.stack_traces.trace import Application, Frame, Stack, without_detours
+from engine.formats.stack_traces.trace import Application, Frame, Stack, resolve_parent_steps
 
 _FRAME = re.compile(r'File "([^"]+)", line (\d+),? in (\S+)')
 _GROUP_MARGIN = re.compile(r"^ *[|+] ")
@@ -24,6 +24,7 @@ _WELL_KNOWN = re.compile(
 
 
 def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
+    """Parses a traceback into one stack for each exception, outermost first."""
     libraries = _library_folders(lines, application)
     chain, members = [Stack()], list[Stack]()
     handling = reraised = innermost_first = False
@@ -43,8 +44,8 @@ def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
         elif marked.lstrip().startswith("+---"):
             break
         elif match := _FRAME.search(line):
-            file, function = without_detours(match[1]), match[3]
-            is_own = _is_own(file, function, application, libraries)
+            file, function = resolve_parent_steps(match[1]), match[3]
+            is_own = _is_own_frame(file, function, application, libraries)
             frame = Frame(file, int(match[2]), function, is_own)
             stack.frames.insert(len(stack.frames) if innermost_first else 0, frame)
             stack.error, reraised = "", False
@@ -61,6 +62,7 @@ def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
 
 
 def call(frame: Frame) -> str:
+    """Returns the name of a library frame's function, after its package or standard module."""
     function = frame.function.rpartition("<locals>.")[2]  # py-spy also names the functions around it
     if name := package(frame):
         return f"{name}.{function}"
@@ -74,6 +76,7 @@ def package(frame: Frame) -> str:
 
 
 def _library_folders(lines: Sequence[str], application: Application) -> tuple[str, ...]:
+    """Returns the folders that hold libraries, as the frames of well-known ones reveal."""
     folders = set()
     for line in lines:
         if (frame := _FRAME.search(line)) and (match := _WELL_KNOWN.match(frame[1])):
@@ -83,7 +86,7 @@ def _library_folders(lines: Sequence[str], application: Application) -> tuple[st
     return tuple(folders)
 
 
-def _is_own(file: str, function: str, application: Application, libraries: tuple[str, ...]) -> bool:
+def _is_own_frame(file: str, function: str, application: Application, libraries: tuple[str, ...]) -> bool:
     if (installed := _INSTALLED.match(file)) and application.has(name := installed[1]):
         return (name in application.packages or not known.PYTHON.has(name)) and not _FOREIGN.search(
             installed[2]

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Sequence
 
-from engine.formats.stack_traces.trace import Application, Frame, Stack, without_detours
+from engine.formats.stack_traces.trace import Application, Frame, Stack, resolve_parent_steps
 
 _FRAME = re.compile(
     r"(?:^|\s)(?P<gem>[\w-]+ \([\w.]+\) )?(?P<file>\S+):(?P<line>\d+):in [`'](?P<method>[^']*)'(?:: (?P<error>.*))?"
@@ -13,13 +13,14 @@ _FOREIGN = re.compile(r"(^|/)(gems|vendor|lib(64)?/ruby|share/ruby\w*|(site|vend
 
 
 def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
+    """Parses a backtrace into one stack for each exception, outermost first."""
     chain = [Stack()]
     is_reversed = any("(most recent call last)" in line for line in lines)
     for line in reversed(lines) if is_reversed else lines:
         if match := _FRAME.search(line):
             if match["error"] and chain[-1].frames:
                 chain.append(Stack())
-            file, method = without_detours(match["file"]), match["method"]
+            file, method = resolve_parent_steps(match["file"]), match["method"]
             is_launcher = method.startswith("<") and re.search(r"(^|/)bin/[^/.]+$", file)
             # A method written in C, such as `load`, is shown at the line of its caller.
             is_launcher = is_launcher or (method.endswith(("load", "require")) and "bin/" in file)

@@ -47,8 +47,8 @@ class Trace:
     emitter: str = ""
 
 
-def without_detours(file: str) -> str:
-    """`shop/../other/a.py` is no file of the package `shop`."""
+def resolve_parent_steps(file: str) -> str:
+    """Resolves `../` in a path, since `shop/../other/a.py` is no file of the package `shop`."""
     return posixpath.normpath(file) if "../" in file else file
 
 
@@ -64,19 +64,23 @@ class Application(NamedTuple):
     folders: Sequence[str]  # empty if the process was not examined
 
     @classmethod
-    def of(cls, root: str, own: Sequence[str]) -> "Application":
+    def from_own_names(cls, root: str, own: Sequence[str]) -> "Application":
+        """Splits `own` into the application's packages and its folders."""
         folders = [each for each in own if each.startswith((ANYWHERE, RELATIVE))]
         return cls(root, [each for each in own if each not in folders], folders)
 
     def contains(self, file: str) -> bool:
-        """Without folders, only the working directory does. If that is unknown too, no path can be ruled out."""
+        """Returns whether the file is in the application's folders, or else in its working directory.
+
+        If both are unknown, no path can be ruled out.
+        """
         folders = self.folders or [RELATIVE, self.root if self.root and MASK not in self.root else ANYWHERE]
         if RELATIVE in folders and not file.startswith(("/", "../")):
             return True
         return is_inside(posixpath.normpath(posixpath.join("/", self.root, file)), folders)
 
     def has(self, package: str) -> bool:
-        """Whether an installed package is own, or a part such as `shop_core`, `shop-core` or `@shop/core`."""
+        """Returns whether an installed package is own, or a part such as `shop_core` or `@shop/core`."""
         scope = package.partition("/")[0]
         return any(
             package.startswith((f"{own}_", f"{own}-")) or scope in (own.partition("/")[0], f"@{own}")
@@ -84,9 +88,13 @@ class Application(NamedTuple):
         )
 
     def relative(self, file: str) -> str:
+        """Returns the file's path from the working directory, if it is within that."""
         return file.removeprefix(f"{self.root.rstrip('/')}/") if self.root.strip("/") else file
 
     def owns(self, file: str, foreign: re.Pattern[str]) -> bool:
-        """A process that runs inside an installed package owns the files of that package."""
+        """Returns whether the file is the application's own, and does not match `foreign`.
+
+        A process that runs inside an installed package owns the files of that package.
+        """
         is_foreign = foreign.search(self.relative(file) if _INSIDE_PACKAGE.search(self.root) else file)
         return not is_foreign and self.contains(file)

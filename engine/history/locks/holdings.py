@@ -53,13 +53,13 @@ class Overlap(NamedTuple):
 
 
 def client_of(op: Op) -> int:
-    """The client that the operation names, or else its process."""
+    """Returns the client that the operation names, or else its process."""
     client = _field(op.value, "client")
     return client if isinstance(client, int) else op.process
 
 
 def holdings(ops: Sequence[Op]) -> list[Holding]:
-    """All holdings in the order of their start. Raises BadInput for a lease that is not a number."""
+    """Returns each time a client had a lock, by start. Raises BadInput for a lease that is not a number."""
     last_moment = max((op.completed or op.invoked for op in ops), default=0)
     found: list[Holding] = []
     granted: dict[tuple[Any, int], Op] = {}  # by lock and client
@@ -68,15 +68,15 @@ def holdings(ops: Sequence[Op]) -> list[Holding]:
             continue
         holder = op.key, client_of(op)
         if acquire := granted.pop(holder, None):  # a client that asks again no longer relies on the lock
-            found.append(_holding(acquire, op if op.f == "release" else None, op.invoked))
+            found.append(_build_holding(acquire, op if op.f == "release" else None, op.invoked))
         if op.f == "acquire" and op.outcome is Outcome.OK:
             granted[holder] = op
-    found += [_holding(acquire, None, last_moment + 1) for acquire in granted.values()]
+    found += [_build_holding(acquire, None, last_moment + 1) for acquire in granted.values()]
     return sorted(found, key=lambda holding: holding.start)
 
 
 def overlaps(held: Iterable[Holding]) -> list[Overlap]:
-    """One for each holding that began while another one of the same lock was valid."""
+    """Returns an overlap for each holding that began while another one of the same lock was valid."""
     found = []
     longest: dict[Any, Holding] = {}  # by lock: of the holdings so far, the one that ends last
     for holding in (each for each in held if each.is_valid):
@@ -89,7 +89,7 @@ def overlaps(held: Iterable[Holding]) -> list[Overlap]:
 
 
 def handovers(held: Iterable[Holding]) -> list[Holding]:
-    """The valid holdings that followed one of another client on the same lock."""
+    """Returns the valid holdings that followed one of another client on the same lock."""
     by_lock: dict[Any, list[Holding]] = {}
     for holding in (each for each in held if each.is_valid):
         by_lock.setdefault(holding.acquire.key, []).append(holding)
@@ -97,7 +97,7 @@ def handovers(held: Iterable[Holding]) -> list[Holding]:
     return [later for earlier, later in pairs if later.client != earlier.client]
 
 
-def _holding(acquire: Op, release: Op | None, left: int) -> Holding:
+def _build_holding(acquire: Op, release: Op | None, left: int) -> Holding:
     start, end = acquire.completed or acquire.invoked, left
     if _field(acquire.result, "session"):
         is_confirmed = release is not None and release.outcome is Outcome.OK
@@ -108,7 +108,7 @@ def _holding(acquire: Op, release: Op | None, left: int) -> Holding:
 
 
 def _lease(acquire: Op) -> float | None:
-    """The seconds that were granted, or else those that the client asked for."""
+    """Returns the seconds of the lease that was granted, or else of the one that the client asked for."""
     lease = _field(acquire.result, "lease", _field(acquire.value, "lease"))
     if lease is not None and (isinstance(lease, bool) or not isinstance(lease, int | float) or lease <= 0):
         message = f"lease must be a positive number of seconds, not {lease!r}"

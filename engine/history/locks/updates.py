@@ -25,7 +25,7 @@ class Updates(NamedTuple):
 
     @property
     def lost(self) -> int:
-        """A lower bound, since an update with an unknown outcome can hide a lost one."""
+        """Returns how many updates were lost at least. One with an unknown outcome can hide a lost one."""
         missing = self.acknowledged - (self.final_read.result or 0) if self.final_read else 0
         return max(missing, 1 if self.overwrites else 0)
 

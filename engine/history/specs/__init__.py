@@ -34,18 +34,18 @@ class Spec(ABC):
 
     @abstractmethod
     def pending_call(self, op: Op) -> Call | None:
-        """The call of an operation without an answer; None where it changes nothing."""
+        """Returns the call of an operation without an answer, or None if it changes nothing."""
 
     @abstractmethod
     def answered_call(self, op: Op) -> Call:
-        """The call of an operation that ended ok, with the answer where the operation reads."""
+        """Returns the call of an operation that ended ok, with the answer if the operation reads."""
 
     @abstractmethod
     def step(self, state: State, call: Call) -> State | Illegal:
-        """The state after `call` in `state`, or ILLEGAL where no correct object gives this answer."""
+        """Returns the state after `call` in `state`, or ILLEGAL if no correct object gives this answer."""
 
     def only_reads(self, call: Call) -> bool:
-        """Does `call` never change the state?"""
+        """Returns whether `call` never changes the state."""
         return bool(call[0] == "read")
 
     def shows_state(self, op: Op) -> bool:
@@ -53,11 +53,11 @@ class Spec(ABC):
         return op.f not in self.blind
 
     def failed_call(self, op: Op) -> Call | None:
-        """The call of a failed operation whose error reveals something about the state; else None."""
+        """Returns the call of a failed operation whose error reveals something about the state, else None."""
         return None
 
     def possible_starts(self, calls: Sequence[Call], all_calls: Sequence[Call]) -> list[State] | None:
-        """States that represent every state in which a window of the history with these `calls` may begin.
+        """Returns states that represent all in which a window of the history with these `calls` may begin.
 
         `all_calls` are those of the whole history. None where there are too many such states.
         """
@@ -71,15 +71,15 @@ class Spec(ABC):
         return lambda state: state
 
     def can_help(self, call: Call, others: Sequence[Call]) -> bool:
-        """Can a pending `call`, if it took effect, explain an answer among `others`? True where unsure."""
+        """Returns whether a pending `call` that took effect could explain an answer in `others`. True if unsure."""
         return True
 
     def parts(self, op: Op) -> list[Op]:
-        """The single operations that `op` consists of; for most specs only `op` itself."""
+        """Returns the single operations that `op` consists of. For most specs that is `op` itself."""
         return [op]
 
     def call(self, op: Op) -> Call | None:
-        """None where the operation neither reads nor changes anything. Raises BadInput for an unknown `f`."""
+        """Returns an operation's call, or None if it neither reads nor changes. Raises BadInput for an unknown `f`."""
         if op.f not in self.names:
             self.refuse(op, f"{op.f!r} is not an operation of {self.name}; {suggest(op.f, self.names)}")
         if op.outcome is Outcome.OK:
@@ -103,7 +103,7 @@ def refuse_others(c: Columns, what: str, names: Sequence[str]) -> None:
 
 
 def freeze(value: Any) -> Any:
-    """A hashable copy of a JSON value, distinct for distinct JSON: lists become tuples, and true is not 1."""
+    """Returns a hashable copy of a JSON value. Lists become tuples, and true differs from 1."""
     if isinstance(value, list | tuple):
         return tuple(map(freeze, value))
     if isinstance(value, dict):
@@ -115,19 +115,19 @@ OTHER = ("a value that no operation here names",)
 
 
 def possible_values(calls: Sequence[Call], all_calls: Sequence[Call]) -> list[State]:
-    """`Spec.possible_starts` for registers: each value that `calls` read and the history can have held, and OTHER."""
+    """Returns a register's possible start states: each value that `calls` read and it can have held, and OTHER."""
     written = {None, *(call[-1] for call in all_calls if call[0] in ("write", "cas"))}
     expected = dict.fromkeys([None, *(call[1] for call in calls if call[0] != "write")])
     return [*(value for value in expected if value in written), OTHER]
 
 
 def affects_reads(call: Call, others: Sequence[Call]) -> bool:
-    """`Spec.can_help` for registers: does any of `others` read what `call` writes, or is there a failed cas?"""
+    """Returns whether any of `others` reads what `call` writes to a register, or is a failed cas."""
     return any(other[0] == "not" or (other[0] != "write" and other[1] == call[-1]) for other in others)
 
 
 def part_of(op: Op, result: Any) -> Op:
-    """A copy of `op` with one part of its answer."""
+    """Returns a copy of `op` with one part of its answer."""
     return replace(op, result=result)
 
 

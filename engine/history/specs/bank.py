@@ -26,10 +26,10 @@ class Bank(Spec):
         for balance in op.result.values():
             if isinstance(balance, bool) or not isinstance(balance, int | float | None):
                 self.refuse(op, f"a balance must be a number or null, not {balance!r}")
-        return ("read", *_sorted({str(k): v for k, v in op.result.items()}))
+        return ("read", *_as_sorted_pairs({str(k): v for k, v in op.result.items()}))
 
     def step(self, state: State, call: Call) -> State | Illegal:
-        """Before the first read the state holds only the changes of the balances, then the balances."""
+        """Applies a transfer or checks a read. Before the first read, the state holds only the changes."""
         assert isinstance(state, tuple)
         phase = state[0]
         balances = dict(state[1])
@@ -43,7 +43,7 @@ class Bank(Spec):
             return ILLEGAL
         balances[source] = balances.get(source, 0) - amount
         balances[target] = balances.get(target, 0) + amount
-        return (phase, _sorted(balances))
+        return (phase, _as_sorted_pairs(balances))
 
     def only_reads(self, call: Call) -> bool:
         return False  # the first read sets the balances
@@ -57,5 +57,5 @@ class Bank(Spec):
         return ("transfer", str(value["from"]), str(value["to"]), value["amount"])
 
 
-def _sorted(balances: dict[str, float]) -> tuple[tuple[str, float], ...]:
+def _as_sorted_pairs(balances: dict[str, float]) -> tuple[tuple[str, float], ...]:
     return tuple(sorted(balances.items()))

@@ -20,7 +20,7 @@ class CasRegister(Spec):
         return ("read", freeze(op.result)) if op.f == "read" else self._change(op)
 
     def failed_call(self, op: Op) -> Call | None:
-        """A cas that was answered "not equal" has read another value than its old one."""
+        """Treats a cas that was answered "not equal" as a read of any value but its old one."""
         if op.f != "cas" or op.error != MISMATCH:
             return None
         return ("not", self._change(op)[1])

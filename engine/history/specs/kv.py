@@ -36,7 +36,7 @@ class Kv(Spec):
         return list(starts)
 
     def stand_in(self, calls: Sequence[Call]) -> Callable[[State], State]:
-        """What no answer begins with can never be read again, whatever is appended."""
+        """Returns a function that maps to OTHER each state that no answer begins with: it can never be read."""
         answers = {call[1] for call in calls if call[0] == "get"}
         texts = sorted(answer for answer in answers if isinstance(answer, str))
 
@@ -72,7 +72,7 @@ class Kv(Spec):
 
 
 def _places(text: str, parts: Collection[str]) -> Iterator[int]:
-    """Where one of `parts` begins in `text`."""
+    """Yields each position at which one of `parts` begins in `text`."""
     for part in parts:
         place = text.find(part)
         while place >= 0:

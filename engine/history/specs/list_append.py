@@ -3,7 +3,7 @@ from typing import Any, ClassVar
 
 from engine.history import Op
 from engine.history.specs import ILLEGAL, Call, Illegal, Spec, State, freeze
-from engine.history.transactions import micros
+from engine.history.transactions import parse_steps
 from engine.records.samples import Outcome
 
 
@@ -17,15 +17,15 @@ class ListAppend(Spec):
     writes: ClassVar[str] = "append"
 
     def pending_call(self, op: Op) -> Call | None:
-        writes = [(m.f, m.key, freeze(m.value)) for m in micros(op, self.writes) if m.f != "r"]
+        writes = [(m.f, m.key, freeze(m.value)) for m in parse_steps(op, self.writes) if m.f != "r"]
         return ("txn", *writes) if writes else None
 
     def answered_call(self, op: Op) -> Call:
         assert op.outcome is Outcome.OK
-        return ("txn", *((m.f, m.key, freeze(m.value)) for m in micros(op, self.writes)))
+        return ("txn", *((m.f, m.key, freeze(m.value)) for m in parse_steps(op, self.writes)))
 
     def shows_state(self, op: Op) -> bool:
-        return any(micro.f == "r" for micro in micros(op, self.writes))
+        return any(micro.f == "r" for micro in parse_steps(op, self.writes))
 
     def only_reads(self, call: Call) -> bool:
         return all(f == "r" for f, _, _ in call[1:])

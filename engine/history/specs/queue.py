@@ -15,7 +15,7 @@ class Queue(Spec):
     initial: ClassVar[State] = ()
 
     def parts(self, op: Op) -> list[Op]:
-        """A drain dequeues one value after the other, not all of them at once."""
+        """Splits a drain into single dequeues, since it takes one value after the other."""
         if op.f != "drain" or op.outcome is not Outcome.OK:
             return [op]
         if not isinstance(op.result, list | tuple):

@@ -1,4 +1,4 @@
-"""What an actor has seen, for the run and for the rollback."""
+"""Notes that an actor writes about its fault, for the run and for the rollback."""
 
 from contextlib import suppress
 from json import dumps

@@ -58,7 +58,8 @@ MAX_REWRITE = 2.0  # seconds in which a rewrite that began before the fault may 
 
 
 class Tracer:
-    """Logs are spared, since they are the evidence. `copies` gets each file before it is first emptied or replaced.
+    """Makes the writes of the traced processes fail with ENOSPC. Logs are spared, since they are the evidence. The folder
+    `copies` gets each file before it is first emptied or replaced.
 
     A file that was emptied just before the fault has nothing left to copy, so its new content may still be written.
     """
@@ -75,7 +76,7 @@ class Tracer:
         self._info = ctypes.create_string_buffer(128)
 
     def attach(self, pids: Sequence[int]) -> None:
-        """Stops all threads until `run`. Raises EngineError."""
+        """Begins to trace all threads of the processes, and stops them until `run`. Raises EngineError."""
         seen: set[int] = set()
         for pid in pids:
             while new := set(thread_ids(pid)) - seen:
@@ -107,7 +108,9 @@ class Tracer:
                             yield found[0]
 
     def run(self) -> None:
-        """Returns when all processes have ended. A stop stays unread, so that its signal survives our death."""
+        """Handles each stop of a traced thread until all processes have ended. A stop stays unread, so that its signal
+        survives if the tracer dies.
+        """
         with suppress(ChildProcessError):
             while stop := os.waitid(os.P_ALL, 0, os.WEXITED | os.WSTOPPED | os.WNOWAIT | _ALL_THREADS):
                 if stop.si_code == os.CLD_TRAPPED:
@@ -119,11 +122,11 @@ class Tracer:
         is_call = number == signal.SIGTRAP | 0x80
         if is_call:
             with suppress(OSError, ValueError):  # the file is gone, or the call has wrong arguments
-                self._at_call(thread)
+                self._inspect_system_call(thread)
         order = _LISTEN if event == _EVENT_STOP and number in _STOPPING else _SYSCALL
         self._libc.ptrace(order, thread, None, 0 if is_call or event else number)
 
-    def _at_call(self, thread: int) -> None:
+    def _inspect_system_call(self, thread: int) -> None:
         if self._libc.ptrace(_SYSCALL_INFO, thread, len(self._info), self._info) < _INFO.size:
             return
         kind, architecture, number, *arguments = _INFO.unpack_from(self._info)
@@ -131,12 +134,12 @@ class Tracer:
             return
         places: Sequence[int | None] = _WRITES.get(number) or _REPLACES.get(number) or ()
         given: list[Any] = [None if i is None else arguments[i] for i in places]
-        if number in _WRITES and self._grows(thread, *given):
+        if number in _WRITES and self._would_grow_file(thread, *given):
             self._fail_call(thread)
         elif number in _REPLACES:
             folder, path, flags = given
             is_destructive = flags is None or flags & os.O_TRUNC
-            if is_destructive and not self._keep_copy(thread, _named(thread, folder, path)):
+            if is_destructive and not self._keep_copy(thread, _resolve_path_argument(thread, folder, path)):
                 self._fail_call(thread)
 
     def _fail_call(self, thread: int) -> None:
@@ -144,7 +147,7 @@ class Tracer:
         self._libc.ptrace(_POKE_USER, thread, _NUMBER, -1)  # the kernel skips the call
         self.failed += 1
 
-    def _grows(self, thread: int, descriptor: int, size: int | None, offset: int | None) -> bool:
+    def _would_grow_file(self, thread: int, descriptor: int, size: int | None, offset: int | None) -> bool:
         if (
             not (found := self._data_file(thread, f"/proc/{thread}/fd/{descriptor & 0xFFFFFFFF}"))
             or size == 0
@@ -218,7 +221,7 @@ def _position_and_flags(thread: int, descriptor: int) -> tuple[int, int]:
     return int(position), int(flags, 8)
 
 
-def _named(thread: int, folder: int | None, address: int | None) -> str:
+def _resolve_path_argument(thread: int, folder: int | None, address: int | None) -> str:
     """Returns a path by which this process reaches the file that a system call names."""
     folder = _AT_CWD if folder is None else ctypes.c_int(folder).value
     base = f"/proc/{thread}/cwd" if folder == _AT_CWD else f"/proc/{thread}/fd/{folder}"
@@ -230,7 +233,7 @@ def _named(thread: int, folder: int | None, address: int | None) -> str:
 
 
 def tracer_of(pid: int) -> int | None:
-    """0 for none, and None if the process has ended."""
+    """Returns the pid that traces the process: 0 for none, and None if the process has ended."""
     with suppress(OSError):
         status = Path(f"/proc/{pid}/status").read_text()
         if "\nState:\tZ" not in status:

@@ -35,15 +35,15 @@ class _Page(NamedTuple):
     content: bytes
 
 
-def refuse(process: Identity) -> None:
+def refuse_unpatchable(process: Identity) -> None:
     """Raises Refused or EngineError where the clock of the process can't be changed."""
     if platform.machine() != "x86_64":
         raise Refused(
             f"The clock of a running process can't be changed on {platform.machine()}, only on x86-64."
         )
-    own = _read("self")
-    _place(own.content)
-    if _read(process["pid"]).content[:4096] != own.content[:4096] and not is_changed(process):
+    own = _read_vdso("self")
+    _find_free_offset(own.content)
+    if _read_vdso(process["pid"]).content[:4096] != own.content[:4096] and not is_changed(process):
         raise Refused(
             f"{processes.short(process['pid'])} uses unsupported clock functions. It may be a 32-bit program."
         )
@@ -51,53 +51,53 @@ def refuse(process: Identity) -> None:
 
 def change(process: Identity, offset: int, until: float) -> None:
     """Sets the clock of the process `offset` seconds off until `until` (epoch seconds), also if it is off already."""
-    own = _read("self").content
-    at = _place(own)
+    own = _read_vdso("self").content
+    at = _find_free_offset(own)
     names = elf.symbols(own)
     changes = {at: _HEAD.pack(int(until), offset) + _CODE}
     for name, entry in _ENTRIES.items():
         if name in names:
             changes[names[name]] = _JUMP.pack(0xE9, at + entry - names[name] - _JUMP.size)
-    _write(process, changes)
+    _write_vdso(process, changes)
 
 
 def restore(process: Identity) -> None:
-    """Idempotent."""
+    """Puts the original clock functions back into the process. Idempotent."""
     if processes.status(process) != "gone" and is_changed(process):
-        _write(process, {0: _read("self").content})
+        _write_vdso(process, {0: _read_vdso("self").content})
 
 
 def is_changed(process: Identity) -> bool:
     try:
-        page = _read(process["pid"]).content
+        page = _read_vdso(process["pid"]).content
     except EngineError:
         return False  # it has ended
     return _CODE in page
 
 
 def offset_of(process: Identity) -> int | None:
-    """The seconds that the process adds to the time now, read from its memory; None where it has the usual code."""
-    page = _read(process["pid"]).content
+    """Returns the seconds that the process now adds to the time, or None if it is not patched."""
+    page = _read_vdso(process["pid"]).content
     if (at := page.find(_CODE)) < 0:
         return None
     until, offset = _HEAD.unpack_from(page, at - _HEAD.size)
     return int(offset) if time.time() < until else 0
 
 
-def _place(content: bytes) -> int:
-    """Where the page has room for our code: after its last byte. Raises Refused."""
+def _find_free_offset(content: bytes) -> int:
+    """Returns the offset after the page's last used byte, where the patch fits. Raises Refused."""
     at = -(-len(content.rstrip(b"\0")) // 16) * 16 + 16
     if at + _HEAD.size + len(_CODE) > len(content):
         raise Refused("The clock functions of this kernel can't be patched.")
     return at
 
 
-def _write(process: Identity, changes: dict[int, bytes]) -> None:
-    """Changes the page while no thread is in it."""
+def _write_vdso(process: Identity, changes: dict[int, bytes]) -> None:
+    """Writes bytes into the process's vDSO page, by offset, while no thread executes that page."""
     pid = process["pid"]
     for _ in range(TRIES):
-        page = _read(pid)
-        with traced.still(pid) as instructions:
+        page = _read_vdso(pid)
+        with traced.pause_threads(pid) as instructions:
             if any(page.start <= at < page.start + len(page.content) for at in instructions):
                 continue
             try:
@@ -111,7 +111,7 @@ def _write(process: Identity, changes: dict[int, bytes]) -> None:
     raise EngineError(f"pid {pid} reads the time constantly, so its clock can't be changed.", "Try again.")
 
 
-def _read(pid: int | str) -> _Page:
+def _read_vdso(pid: int | str) -> _Page:
     try:
         with open(f"/proc/{pid}/maps") as maps:
             line = next((line for line in maps if line.endswith("[vdso]\n")), None)

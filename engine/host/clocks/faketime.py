@@ -36,24 +36,24 @@ _OTHER_VARIABLES = (
 _SHARED_MEMORY = ("faketime_shm_{}", "sem.faketime_sem_{}")
 
 
-def line(offset: float, rate: float) -> str:
-    """The line in the file for a clock that is `offset` seconds off and runs at `rate`."""
+def format_setting(offset: float, rate: float) -> str:
+    """Returns libfaketime's line for a clock that is `offset` seconds off and runs at `rate`."""
     return f"{offset:+.9f}".rstrip("0").rstrip(".") + ("" if rate == 1 else f" x{rate:g}")
 
 
 def offset_in(text: str) -> float:
-    """The offset in a file whose last line was made by `line`."""
+    """Returns the seconds of offset in the last line of a libfaketime file."""
     return float(text.splitlines()[-1].split()[0])
 
 
 # Which programs, with which library
 
 
-def library(pid: int) -> str:
+def find_library(pid: int) -> str:
     """The path of the library for `pid`; raises Refused where there is none, or its program would ignore it."""
     if not sys.platform.startswith("linux"):
         raise Refused("The clock of a single process can only be changed on Linux.")
-    program = _heeding(pid)
+    program = _read_compatible_program(pid)
     libraries = _libraries(threaded=psutil.Process(pid).num_threads() > 1)
     matching = [path for path in libraries if _machine(path) == program.machine]
     if matching:
@@ -64,8 +64,8 @@ def library(pid: int) -> str:
     )
 
 
-def _heeding(pid: int) -> elf.Program:
-    """The program of `pid`; raises Refused where it would not ask the library for the time."""
+def _read_compatible_program(pid: int) -> elf.Program:
+    """Describes the program of `pid`. Raises Refused if libfaketime would have no effect on it."""
     try:
         path = f"/proc/{pid}/exe"
         program, mode = elf.read(path), os.stat(path).st_mode
@@ -83,7 +83,7 @@ def _heeding(pid: int) -> elf.Program:
         why = "is statically linked, so no library can be loaded into it"
     elif program and "musl" in program.interpreter:
         why = "is linked with musl, and libfaketime with glibc"
-    elif wrapping.mapped(pid, "libjemalloc") and b"\0mallocx\0" in Path(path).read_bytes():
+    elif wrapping.has_mapped_file(pid, "libjemalloc") and b"\0mallocx\0" in Path(path).read_bytes():
         why = "calls jemalloc itself, which hangs under libfaketime"  # as Redis 8; see `loaded_besides`
     if program is None or why:
         raise Refused(
@@ -94,7 +94,9 @@ def _heeding(pid: int) -> elf.Program:
 
 
 def _libraries(threaded: bool) -> list[str]:
-    """Debian's, then that of PyPI; of Debian's two, the one that bears many threads where there are some."""
+    """Returns the installed copies of libfaketime, Debian's before PyPI's. The thread-safe build comes first if
+    `threaded`.
+    """
     names = ["libfaketimeMT.so.1", "libfaketime.so.1"][:: 1 if threaded else -1]
     folders = [*Path("/usr/lib").glob("*/faketime"), *Path("/usr").glob("lib*/faketime")]
     spec = importlib.util.find_spec("libfaketime")
@@ -120,7 +122,7 @@ def time_file(mark: str) -> Path:
 
 
 def folder() -> Path:
-    """Where the user of the process can read what it is started with."""
+    """Returns the folder for the library and the clock files, which other users can reach."""
     return state.reachable(state.root() / "clock")
 
 
@@ -141,8 +143,8 @@ def refuse_unreadable(uid: int) -> None:
         )
 
 
-def lay(mark: str, library: str, text: str) -> None:
-    """Puts the library and the file of a fault in their place."""
+def install_files(mark: str, library: str, text: str) -> None:
+    """Copies libfaketime for the fault `mark`, and writes `text` into its clock file."""
     time_file(mark).parent.mkdir(parents=True, exist_ok=True)
     shutil.copyfile(library, library_copy(mark))
     library_copy(mark).chmod(0o755)
@@ -150,7 +152,7 @@ def lay(mark: str, library: str, text: str) -> None:
 
 
 def set_time(mark: str, text: str) -> None:
-    """The process under the mark reads `text` from now on, at once and whole."""
+    """Atomically replaces the clock file of the fault `mark`, which its process reads at once."""
     scratch = time_file(mark).with_suffix(".new")
     scratch.write_text(f"{text}\n")
     scratch.chmod(0o644)
@@ -162,23 +164,25 @@ def loaded_besides(pid: int, preload: str) -> str:
 
     jemalloc asks for the time before libfaketime is ready, and hangs, unless libc's allocator is loaded first.
     """
-    return f"{'libc.so.6' if wrapping.mapped(pid, 'libjemalloc') else ''} {preload}".strip()
+    return f"{'libc.so.6' if wrapping.has_mapped_file(pid, 'libjemalloc') else ''} {preload}".strip()
 
 
-def environ(mark: str, besides: str) -> dict[str, str | None]:
-    """The changes to the environment of the process; None removes a variable."""
+def environment_changes(mark: str, besides: str) -> dict[str, str | None]:
+    """Returns the variables that make a process load libfaketime. None removes a variable."""
     loaded = f"{library_copy(mark)} {besides}".strip()
     quiet = {"FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "DONT_FAKE_MONOTONIC": "1"}
     return {**dict.fromkeys(_OTHER_VARIABLES), "LD_PRELOAD": loaded, FILE: str(time_file(mark)), **quiet}
 
 
-def carries(pid: int, mark: str) -> bool:
-    return wrapping.mapped(pid, library_copy(mark).name)
+def has_library_loaded(pid: int, mark: str) -> bool:
+    return wrapping.has_mapped_file(pid, library_copy(mark).name)
 
 
-def note(mark: str, captured: Captured) -> None:
+def record_pids(mark: str, captured: Captured) -> None:
     """Writes down the pids of processes with the library, so that their shared memory can be removed."""
-    pids = wrapping.carrying(wrapping.among_new(captured, lambda pid: carries(pid, mark)))
+    pids = wrapping.find_affected_pids(
+        wrapping.limit_to_new_processes(captured, lambda pid: has_library_loaded(pid, mark))
+    )
     with contextlib.suppress(OSError), open(time_file(mark).with_suffix(".pids"), "a") as file:
         file.writelines(f"{pid}\n" for pid in pids)
 
@@ -194,16 +198,16 @@ def clear(mark: str) -> None:
 
 
 def _clear_shared(pid: int) -> None:
-    if wrapping.mapped(pid, _SHARED_MEMORY[0].format(pid)):
+    if wrapping.has_mapped_file(pid, _SHARED_MEMORY[0].format(pid)):
         return  # another process with the library has this pid by now
     for name in _SHARED_MEMORY:
         with contextlib.suppress(OSError):
             Path("/dev/shm", name.format(pid)).unlink()
 
 
-def left(mark: str) -> list[str]:
-    """What still exists of a fault, in words."""
-    pids = wrapping.carrying(lambda pid: carries(pid, mark))
+def describe_leftovers(mark: str) -> list[str]:
+    """Describes the processes, or else the files, that remain of the fault `mark`."""
+    pids = wrapping.find_affected_pids(lambda pid: has_library_loaded(pid, mark))
     files = [path for path in (time_file(mark), library_copy(mark)) if path.exists()]
     return [f"pid {pid} has libfaketime loaded" for pid in pids] or [f"the file {path}" for path in files]
 
@@ -211,17 +215,17 @@ def left(mark: str) -> list[str]:
 # A process that its owner has prepared
 
 
-def prepared(pid: int, environ: dict[str, str]) -> str:
-    """The file from which `pid` reads its clock already, as it calls it; "" where it does not."""
+def prepared_clock_file(pid: int, environ: dict[str, str]) -> str:
+    """Returns the libfaketime file that `pid` already reads, as the process sees its path, or ""."""
     path = environ.get(FILE, "")
-    if not path or "FAKETIME" in environ or not wrapping.mapped(pid, "libfaketime"):
+    if not path or "FAKETIME" in environ or not wrapping.has_mapped_file(pid, "libfaketime"):
         return ""
     return os.path.join(os.readlink(f"/proc/{pid}/cwd"), path)
 
 
-def seen(pid: int, path: str) -> str:
-    """The file that `pid` calls `path`, as we call it."""
-    return f"/proc/{pid}/root{path}" if wrapping.elsewhere(pid) else path
+def path_on_host(pid: int, path: str) -> str:
+    """Returns the path by which this process reaches the file that `pid` knows as `path`."""
+    return f"/proc/{pid}/root{path}" if wrapping.is_in_container(pid) else path
 
 
 def read_prepared(path: str) -> str | None:
@@ -234,7 +238,7 @@ def read_prepared(path: str) -> str | None:
 
 
 def write_prepared(path: str, mark: str, text: str) -> None:
-    """Writes a line of ours, with the mark above it. The file stays the same one, of the same owner."""
+    """Writes the fault's mark and `text` into a process's own clock file, in place, so it keeps its owner."""
     _overwrite(path, f"# chaosboard {mark}\n{text}\n")
 
 

@@ -19,7 +19,7 @@ _PROGRAMS = ("unshare", "nsenter", "mount", "sh")
 _SCRIPT = '"$1" --bind "$2" "$2" && shift 2 && exec "$@"'
 
 
-def refuse(offset: float) -> None:
+def refuse_impossible_offset(offset: float) -> None:
     """Raises Refused where a process cannot get a monotonic clock that is `offset` seconds off."""
     if not os.path.exists("/proc/self/ns/time"):
         raise Refused(
@@ -36,28 +36,27 @@ def refuse(offset: float) -> None:
         )
 
 
-def file(mark: str) -> Path:
+def marker_file(mark: str) -> Path:
     return state.reachable(state.root() / "clock") / f"{mark}.space"
 
 
-def before(mark: str, offset: float) -> list[str]:
-    """The command to put before that of the process; `offset` is rounded to seconds."""
-    file(mark).parent.mkdir(parents=True, exist_ok=True)
-    file(mark).touch()
+def command_prefix(mark: str, offset: float) -> list[str]:
+    """Returns the words that start a command with a shifted monotonic clock. `offset` is rounded to seconds."""
+    marker_file(mark).parent.mkdir(parents=True, exist_ok=True)
+    marker_file(mark).touch()
     unshare, nsenter, mount, sh = (shutil.which(name) or name for name in _PROGRAMS)
     seconds = str(round(offset))
     return [
         unshare, "--mount", "--propagation", "slave",
         "--time", "--monotonic", seconds, "--boottime", seconds,
         nsenter, "--no-fork", "--time=/proc/self/ns/time_for_children",
-        sh, "-c", _SCRIPT, "sh", mount, str(file(mark)),
+        sh, "-c", _SCRIPT, "sh", mount, str(marker_file(mark)),
     ]  # fmt: skip
 
 
-def carries(pid: int, mark: str) -> bool:
-    """Whether `pid` is in the namespaces of the fault."""
+def is_in_fault_namespace(pid: int, mark: str) -> bool:
     own = wrapping.namespace(os.getpid(), "mnt")
-    return wrapping.namespace(pid, "mnt") not in ("", own) and mounts.carries(pid, mark)
+    return wrapping.namespace(pid, "mnt") not in ("", own) and mounts.has_marked_mount(pid, mark)
 
 
 def offset_of(pid: int) -> float:
@@ -66,6 +65,6 @@ def offset_of(pid: int) -> float:
     return int(seconds) + int(nanoseconds) / 1e9
 
 
-def moved(pid: int, than: str) -> bool:
+def has_other_namespace(pid: int, than: str) -> bool:
     """Whether `pid` has another time namespace than `than`."""
     return wrapping.namespace(pid, "time") not in ("", than)

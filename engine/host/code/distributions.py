@@ -19,13 +19,16 @@ def own_packages(pid: int) -> list[str]:
     if own_code.runtime(pid) == "python":
         with suppress(*UNREADABLE):
             process = Process(pid)
-            for folder in installations.of(process, [process.absolute(process.script)]):
+            for folder in installations.find_package_folders(process, [process.absolute(process.script)]):
                 for package in started:
                     found |= _installed_with(package, process, folder)
     return sorted(found)
 
 
 def _installed_with(package: str, process: Process, folder: str) -> set[str]:
+    """Returns the top-level packages of the distribution that installed `package` in `folder`. A known library gives
+    none.
+    """
     is_installed = any(process.path(f"{folder}/{package}{suffix}").exists() for suffix in ("", ".py"))
     if not is_installed or known.PYTHON.has(package):
         return set()
@@ -33,7 +36,9 @@ def _installed_with(package: str, process: Process, folder: str) -> set[str]:
 
 
 def _distributions(process: Process, folder: str, likely: str) -> Iterator[set[str]]:
-    """Yields the packages of each. Only setuptools writes top_level.txt, and Debian removes RECORD."""
+    """Yields the top-level packages of each distribution in `folder`. Only setuptools writes top_level.txt, and Debian
+    removes RECORD.
+    """
     for info in sorted(process.glob(folder, "*.*-info"), key=lambda path: f"/{likely}-" not in path.lower()):
         names = process.read(f"{info}/top_level.txt").split()
         names = names or _TOP_LEVEL.findall(process.read(f"{info}/RECORD", MAX_RECORD))

@@ -33,14 +33,16 @@ _IMPORTING_LINE = re.compile(r"^.{,200}?\b(?:import|from|require(?:_relative)?)\
 
 
 class Folders(NamedTuple):
-    """Paths as the processes see them. One may also be a single file."""
+    """The folders of an application's code, as its processes see them. An entry may also be a single file."""
 
     own: list[str]
     installed: list[str]  # with its libraries, among which it may be a package
 
 
-def of_processes(pids: Sequence[int]) -> Folders:
-    """`own` is empty if no process can be examined. It has ANYWHERE if the processes don't tell what they run."""
+def find_code_folders(pids: Sequence[int]) -> Folders:
+    """Returns where the code of the processes lies. `own` is empty if no process can be examined, and has ANYWHERE if
+    they don't tell what they run.
+    """
     own, installed = list[str](), list[str]()
     is_named = is_unknown = False
     for pid in pids:
@@ -49,12 +51,16 @@ def of_processes(pids: Sequence[int]) -> Folders:
                 continue
             process = Process(pid)
             scripts = _scripts(process)
-            of_process = installations.of(process, scripts)
+            of_process = installations.find_package_folders(process, scripts)
             installed += of_process
-            own += [process.program, *_of_directory(process)]
-            for path in (*scripts, *_import_folders(process), *installations.linked(process, of_process)):
-                own += _of_path(process, path)
-            own += _of_build(process, go_binary.source_files(pid))
+            own += [process.program, *_code_in_working_directory(process)]
+            for path in (
+                *scripts,
+                *_import_folders(process),
+                *installations.linked_projects(process, of_process),
+            ):
+                own += _code_at_path(process, path)
+            own += _go_build_folders(process, go_binary.source_files(pid))
             is_named |= bool(scripts)
             is_unknown |= _hides_its_code(process, of_process)
     if is_unknown and not is_named:
@@ -62,15 +68,15 @@ def of_processes(pids: Sequence[int]) -> Folders:
     return Folders(list(dict.fromkeys(own))[:MAX_FOLDERS], list(dict.fromkeys(installed)))
 
 
-def _words(process: Process) -> list[str]:
-    """Of the command or the title, with the value of `--option=value` as a word of its own."""
+def _command_words(process: Process) -> list[str]:
+    """Returns the words of the process's command or title. `--option=value` counts as two."""
     words = process.words if any(process.words[1:]) else process.words[0].split()
     return [part for word in words for part in (word.split("=", 1) if word[:2] == "--" else [word])]
 
 
 def _scripts(process: Process) -> list[str]:
-    """The source files that its command names. A server's configuration is no part of the application."""
-    pairs = pairwise(["", *_words(process)])
+    """Returns the source files that the process's command names, except a server's configuration."""
+    pairs = pairwise(["", *_command_words(process)])
     names = [
         word for before, word in pairs if word.endswith(SOURCE) and before.lower() not in ("-c", "--config")
     ]
@@ -79,20 +85,20 @@ def _scripts(process: Process) -> list[str]:
 
 
 def _import_folders(process: Process) -> Iterator[str]:
-    values = [word for option, word in pairwise(_words(process)) if option in _FOLDER_OPTIONS]
+    values = [word for option, word in pairwise(_command_words(process)) if option in _FOLDER_OPTIONS]
     values += [process.environment.get(name, "") for name in _VARIABLES]
     for name in filter(None, re.split("[:,]", ":".join(values))):
         if process.path(name).exists():
             yield process.absolute(name)
 
 
-def _of_directory(process: Process) -> list[str]:
+def _code_in_working_directory(process: Process) -> list[str]:
     if _is_shared(process, process.directory):
-        return _named_in(process, process.directory)
+        return _own_modules_in(process, process.directory)
     return [RELATIVE, process.directory]
 
 
-def _of_build(process: Process, files: Sequence[str]) -> list[str]:
+def _go_build_folders(process: Process, files: Sequence[str]) -> list[str]:
     """The folders from which a Go program was built. With -trimpath, its paths are relative."""
     if not (absolute := [file for file in files if file.startswith("/")]):
         return [RELATIVE] if files else []
@@ -106,20 +112,24 @@ def _of_build(process: Process, files: Sequence[str]) -> list[str]:
     return [ANYWHERE if _is_shared(process, common) else common]
 
 
-def _of_path(process: Process, path: str) -> list[str]:
-    """The project of a script, or a folder of modules. Frames have it as it was written or without links."""
+def _code_at_path(process: Process, path: str) -> list[str]:
+    """Returns the project of a script, or a folder of modules, both as written and with links resolved. A stack frame may
+    have either spelling.
+    """
     found = []
     for spelling in dict.fromkeys([path, process.resolved(path)]):
         is_script = process.path(spelling).is_file()
-        folder = _project(process, spelling) if is_script else spelling
+        folder = _project_folder(process, spelling) if is_script else spelling
         if _is_shared(process, folder):
-            found += _imported(process, [spelling]) if is_script else _named_in(process, folder)
+            found += (
+                _add_imported_modules(process, [spelling]) if is_script else _own_modules_in(process, folder)
+            )
         else:
             found.append(folder)
     return found
 
 
-def _project(process: Process, script: str) -> str:
+def _project_folder(process: Process, script: str) -> str:
     """The nearest folder with a file such as package.json, or else that of the script."""
     beside = folder = os.path.dirname(script)
     if script.startswith(f"{process.directory}/") and not _is_shared(process, process.directory):
@@ -139,21 +149,25 @@ def _is_project(process: Process, folder: str) -> bool:
 
 
 def _is_shared(process: Process, folder: str) -> bool:
-    """A container has one application, so there only the root is shared. An application may be its user's home."""
+    """Returns whether the folder may hold several applications, as /opt does. In a container only the root is shared, and
+    a user's home may be one application's.
+    """
     if folder == "/":
         return True
     is_general = _SHARED.fullmatch(folder) or folder == process.environment.get("HOME", "").rstrip("/")
     return bool(is_general) and not process.has_own_root and not _is_project(process, folder)
 
 
-def _named_in(process: Process, folder: str) -> list[str]:
-    """Of a shared folder, only the application's packages and what these import."""
+def _own_modules_in(process: Process, folder: str) -> list[str]:
+    """Returns the application's packages in a shared folder, and the modules that they import."""
     names = (name.replace(".", "/") for name in own_code.packages(process.pid))
-    return _imported(process, [path for name in names for path in _modules(process, folder, name)])
+    return _add_imported_modules(
+        process, [path for name in names for path in _module_paths(process, folder, name)]
+    )
 
 
-def _imported(process: Process, paths: list[str]) -> list[str]:
-    """These files and folders, and those beside them that the files import, also through one another."""
+def _add_imported_modules(process: Process, paths: list[str]) -> list[str]:
+    """Returns `paths` and the modules beside them that they import, directly or indirectly."""
     found = list(paths)
     for path in found:
         for line in _IMPORTING_LINE.findall(process.read(path)) if len(found) < MAX_FOLDERS else ():
@@ -162,22 +176,24 @@ def _imported(process: Process, paths: list[str]) -> list[str]:
             )
             for name in map("".join, names):
                 found += [
-                    each for each in _modules(process, os.path.dirname(path), name) if each not in found
+                    each for each in _module_paths(process, os.path.dirname(path), name) if each not in found
                 ]
     return found
 
 
-def _modules(process: Process, folder: str, name: str) -> list[str]:
+def _module_paths(process: Process, folder: str, name: str) -> list[str]:
     paths = (os.path.join(folder, name + suffix) for suffix in ("", *SOURCE))
     return [path for path in paths if name and process.path(path).exists() and not _is_shared(process, path)]
 
 
 def _hides_its_code(process: Process, installed: Sequence[str]) -> bool:
-    """As PHP-FPM does, which gets a path with each request, or an interpreter whose title has replaced its command."""
+    """Returns whether the process doesn't reveal which code it runs. PHP-FPM gets a path with each request, and an
+    interpreter's title may have replaced its command.
+    """
     has_title = bool(process.runtime) and not any(process.words[1:])
     if not (has_title or _RUNS_ANY_SCRIPT.match(os.path.basename(process.program))):
         return False
     names, folders = own_code.packages(process.pid), (process.directory, *installed)
-    if any(_modules(process, folder, name) for folder in folders for name in names):
+    if any(_module_paths(process, folder, name) for folder in folders for name in names):
         return False
     return _is_shared(process, process.directory) or not any(map(process.has_project, SOURCE))

@@ -13,7 +13,7 @@ _BUILD_NOTE = b"\x04\0\0\0Go\0\0"  # type and owner of the ELF note with Go's bu
 
 @dataclass(frozen=True)
 class _Executable:
-    """Is equal for all processes that run the same file, such as the nodes of a cluster."""
+    """A cache key that is equal for all processes that run the same file, such as the nodes of a cluster."""
 
     device: int
     inode: int
@@ -27,16 +27,18 @@ def is_go(pid: int) -> bool:
 
 
 def source_files(pid: int) -> tuple[str, ...]:
-    """Those outside the standard library and other modules. Is empty for any other program."""
+    """Returns a Go program's own source files, without libraries. Any other program has none."""
     if not is_go(pid):
         return ()
     file = os.stat(f"/proc/{pid}/exe")
-    return _files(_Executable(file.st_dev, file.st_ino, file.st_ctime_ns, pid))
+    return _read_source_files(_Executable(file.st_dev, file.st_ino, file.st_ctime_ns, pid))
 
 
 @lru_cache(maxsize=64)
-def _files(executable: _Executable) -> tuple[str, ...]:
-    """The runtime's table has the name of each file between two zero bytes, also in a stripped executable."""
+def _read_source_files(executable: _Executable) -> tuple[str, ...]:
+    """Finds the program's own source files in its executable. The runtime's table has each name between two zero bytes,
+    also in a stripped executable.
+    """
     with (
         open(f"/proc/{executable.pid}/exe", "rb") as program,
         mmap.mmap(program.fileno(), 0, prot=mmap.PROT_READ) as data,

@@ -17,8 +17,10 @@ _EDITABLE = ("*.pth", "*.egg-link", "__editable__*_finder.py")
 _PATH = re.compile(r"^(/.*)|': '(/[^']+)'", re.MULTILINE)  # a line, or a value in the finder of setuptools
 
 
-def of(process: Process, scripts: Sequence[str]) -> list[str]:
-    """A title may have replaced the command and the environment, but the process still maps its native modules."""
+def find_package_folders(process: Process, scripts: Sequence[str]) -> list[str]:
+    """Returns the folders, such as site-packages, from which the process loads installed packages. Its mapped native
+    modules show them even if a title has replaced its command and environment.
+    """
     variables = process.environment
     named = [*map(process.resolved, scripts), *variables.get("PYTHONPATH", "").split(":")]
     named += re.findall(r" (/.*)", Path(f"/proc/{process.pid}/maps").read_text("utf-8", "replace"))
@@ -34,15 +36,15 @@ def of(process: Process, scripts: Sequence[str]) -> list[str]:
 
 
 def _prefixes(process: Process, scripts: Sequence[str]) -> list[str]:
-    """Folders such as /usr. A virtual environment replaces all others."""
+    """Returns the process's installation prefixes, such as /usr. A virtual environment replaces all others."""
     programs = [process.program, process.absolute(process.words[0]), *scripts]
     found = {os.path.dirname(os.path.dirname(program)) for program in programs}
     found |= {process.environment.get("VIRTUAL_ENV", "/"), process.environment.get("HOME", "") + "/.local"}
     return sorted([each for each in found if process.path(f"{each}/pyvenv.cfg").exists()] or found)
 
 
-def linked(process: Process, installed: Sequence[str]) -> Iterator[str]:
-    """The projects that are installed where they lie: by `pip install -e`, or as a workspace of npm."""
+def linked_projects(process: Process, installed: Sequence[str]) -> Iterator[str]:
+    """Yields the projects that are installed in place, by `pip install -e` or as a workspace of npm."""
     for folder in installed:
         if folder.endswith("node_modules"):
             entries = (*process.glob(folder, "[!.@]*"), *process.glob(folder, "@*/*"))

@@ -40,13 +40,13 @@ _APPLICATION_CLASSES = ("BOOT-INF/classes/", "WEB-INF/classes/")
 
 
 def packages(pid: int) -> list[str]:
-    """Each package stands for its subpackages too. The list is empty if nothing is known."""
+    """Returns the application's own packages in the process, or [] if unknown. Each stands for its subpackages too."""
     try:
         if under_exec.is_own(pid):
             return []
         process = Process(pid)
-        readers = {"java": _java, "node": _node, "ruby": _ruby}
-        found = set(filter(None, readers.get(process.runtime, _python)(process)))
+        readers = {"java": _java_packages, "node": _node_packages, "ruby": _ruby_packages}
+        found = set(filter(None, readers.get(process.runtime, _python_packages)(process)))
     except UNREADABLE:
         return []
     parents = tuple(f"{name}." for name in found)
@@ -54,7 +54,7 @@ def packages(pid: int) -> list[str]:
 
 
 def runtime(pid: int) -> str:
-    """The language of its tracebacks: python, java, node or ruby. "" for any other program."""
+    """Returns the language of the process: python, java, node or ruby, or "" for any other."""
     with suppress(*UNREADABLE):
         name = Process(pid).runtime
         return "python" if name in ("pypy", "uwsgi") else name
@@ -72,7 +72,7 @@ def command_package(pid: int) -> str:
 
 
 class Process:
-    """Its paths are those that the process sees. Raises UNREADABLE."""
+    """The command, environment and files of a running process, with paths as it sees them. Raises UNREADABLE."""
 
     def __init__(self, pid: int) -> None:
         process = psutil.Process(pid)
@@ -85,7 +85,7 @@ class Process:
 
     @property
     def script(self) -> str:
-        """What the interpreter runs. Of a process that has set its title, the first word of that."""
+        """Returns the script that the interpreter runs, or the first word of a title that replaced the command."""
         first, *words = self.words if any(self.words[1:]) else self.words[0].split()
         if not _RUNTIME.match(os.path.basename(first)):
             return first.strip("[:")
@@ -97,7 +97,7 @@ class Process:
         return any(any(self.path(".").glob(f"{folder}*{suffix}")) for folder in ("", "app/*/", "[!.]*/"))
 
     def imports(self, script: str, pattern: re.Pattern[str]) -> list[str]:
-        """Those of a script that has no logic of its own, and so only starts a package."""
+        """Returns the imports of a script that only starts a package, or [] if it has logic of its own."""
         text = self.read(script)
         names = [match[match.lastindex or 0] for match in pattern.finditer(text)]
         beside = (self.path(script).parent / name for name in names)
@@ -112,7 +112,7 @@ class Process:
         return os.path.normpath(os.path.join(self.directory, name))
 
     def resolved(self, name: str) -> str:
-        return mounts.within(self.root, os.path.join(self.directory, name))
+        return mounts.resolve_in_root(self.root, os.path.join(self.directory, name))
 
     def glob(self, folder: str, pattern: str) -> list[str]:
         return [
@@ -147,13 +147,13 @@ class JavaCommand(NamedTuple):
 
 
 def java_command(pid: int) -> JavaCommand | None:
-    """Returns None for any other program. Raises what `packages` catches."""
+    """Returns how the JVM `pid` was started, or None for any other program. Raises UNREADABLE."""
     process = Process(pid)
-    return _command(process) if os.path.basename(process.words[0]) == "java" else None
+    return _parse_java_command(process) if os.path.basename(process.words[0]) == "java" else None
 
 
-def launched(pid: int) -> str:
-    """The name of the first jar behind a launcher that holds no known library, or ""."""
+def launched_jar_name(pid: int) -> str:
+    """Returns the name of the first jar that a Java launcher runs and that is no known library, or ""."""
     with suppress(*UNREADABLE):
         if (command := java_command(pid)) and (java.is_launcher(command.main) or _is_launcher(command)):
             jars = (
@@ -165,8 +165,8 @@ def launched(pid: int) -> str:
     return ""
 
 
-def _python(process: Process) -> Iterator[str]:
-    """A server is told the application's module. Any other program is the application itself."""
+def _python_packages(process: Process) -> Iterator[str]:
+    """Yields the application's packages: the module that a server is told to load, or else the program itself."""
     words = " ".join(process.words).replace("--app=", "--app ").split()
     named = [
         process.environment.get(key, "") for key in ("DJANGO_SETTINGS_MODULE", "FLASK_APP", "CELERY_APP")
@@ -199,7 +199,7 @@ def _python_programs(process: Process, words: Sequence[str], modules: Sequence[s
     return [name for name in (each.partition(".")[0] for each in programs) if name.isidentifier()]
 
 
-def _node(process: Process) -> Iterator[str]:
+def _node_packages(process: Process) -> Iterator[str]:
     script = process.script
     is_title = re.fullmatch(r"[\w.-]+", script) and not process.path(script).exists()
     started = script if is_title else node.package_of(str(process.path(script)))
@@ -209,8 +209,10 @@ def _node(process: Process) -> Iterator[str]:
         yield started
 
 
-def _ruby(process: Process) -> Iterator[str]:
-    """Puma's title hides the command, also that of a gem which has started Puma itself."""
+def _ruby_packages(process: Process) -> Iterator[str]:
+    """Yields the application's gems, or ANY_PACKAGE if unknown. Puma's title hides the command, also that of a gem which
+    has started Puma itself.
+    """
     script = process.script
     names = [ruby.package_of(str(process.path(script))), *process.imports(script, _RUBY_IMPORT)]
     own = [name for name in names if name not in ("", "rubygems") and not known.RUBY.has(name)]
@@ -219,14 +221,14 @@ def _ruby(process: Process) -> Iterator[str]:
         yield ANY_PACKAGE
 
 
-def _java(process: Process) -> Iterator[str]:
-    command = _command(process)
+def _java_packages(process: Process) -> Iterator[str]:
+    command = _parse_java_command(process)
     main, entries = command[1:3]
     package = main.rpartition(".")[0]
     if main.endswith(".java"):
         yield from re.findall(r"^package ([\w.]+)", process.read(main), re.MULTILINE)[:1]
     elif java.is_launcher(main):
-        yield from list(_deployed(process, entries)) or [ANY_PACKAGE]
+        yield from list(_deployed_packages(process, entries)) or [ANY_PACKAGE]
     elif _is_launcher(command):
         yield ANY_PACKAGE + java.organization(package)
     elif main:
@@ -262,12 +264,12 @@ def _is_launcher(command: JavaCommand) -> bool:
 
 
 def _foreign_entries(command: JavaCommand) -> Iterator[Path]:
-    """Those of the class path with classes of another organization than the main class's, and no known library."""
+    """Yields the entries of the class path that belong neither to the main class's organization nor to a known library."""
     entries, organization = command.class_path, java.organization(command.main)
     if command.jar:
         entries = [
             *entries,
-            *(entries[0].parent / name for name in _in_manifest(entries[0], "Class-Path").split()),
+            *(entries[0].parent / name for name in _manifest_value(entries[0], "Class-Path").split()),
         ]
     for entry in entries[:MAX_PACKAGES]:
         names = {
@@ -277,7 +279,7 @@ def _foreign_entries(command: JavaCommand) -> Iterator[Path]:
             yield entry
 
 
-def _command(process: Process) -> JavaCommand:
+def _parse_java_command(process: Process) -> JavaCommand:
     expanded = (
         process.read(w[1:]).replace('"', "").split() if w[:1] == "@" else [w] for w in process.words[1:]
     )
@@ -297,7 +299,7 @@ def _command(process: Process) -> JavaCommand:
                 jar = process.path(word)
                 return JavaCommand(
                     process,
-                    _in_manifest(jar, "Main-Class"),
+                    _manifest_value(jar, "Main-Class"),
                     [jar],
                     os.path.basename(word),
                     options,
@@ -311,7 +313,7 @@ def _command(process: Process) -> JavaCommand:
     return JavaCommand(process, "", [])
 
 
-def _in_manifest(jar: Path, key: str) -> str:
+def _manifest_value(jar: Path, key: str) -> str:
     if not jar.is_file():
         return ""
     with zipfile.ZipFile(jar) as archive, archive.open("META-INF/MANIFEST.MF") as manifest:
@@ -319,8 +321,8 @@ def _in_manifest(jar: Path, key: str) -> str:
     return "".join(re.findall(rf"^{key}:(.*)", text, re.MULTILINE)[:1]).strip()
 
 
-def _deployed(process: Process, entries: Sequence[Path]) -> Iterator[str]:
-    """Spring Boot, Quarkus and Tomcat keep the application's classes apart from its libraries."""
+def _deployed_packages(process: Process, entries: Sequence[Path]) -> Iterator[str]:
+    """Yields the application's packages under Spring Boot, Quarkus or Tomcat, which keep them apart from libraries."""
     for entry in entries[:1]:
         classes = _classes(entry)
         yield from _packages(

@@ -26,7 +26,9 @@ _JVM_FOLDERS = ("", "src", "src/main/java", "src/main/kotlin", "src/main/scala",
 
 
 class Sources:
-    """Outlives the process unless that is in a container. Raises psutil.Error and OSError."""
+    """Reads the source files of a process, also after its end unless it is in a container. Raises psutil.Error and
+    OSError.
+    """
 
     def __init__(self, pid: int, family: Sequence[int] = ()) -> None:
         process, root = psutil.Process(pid), f"/proc/{pid}/root"
@@ -35,30 +37,32 @@ class Sources:
         self._process, self._directory = process, process.cwd()
         self._user, self._group = process.uids().effective, process.gids().effective
         self._started = process.create_time()
-        self.folders, installed = folders.of_processes(family or [pid])
+        self.folders, installed = folders.find_code_folders(family or [pid])
         self._readable = [path for path in (*self.folders, *installed) if path != ANYWHERE]
 
     def lines(self, file: str) -> list[str]:
-        """Is empty if the file may not be read, or has changed since the process loaded it."""
+        """Returns the lines of a source file, or [] if it may not be read or has changed since the process loaded it."""
         if self._root and not self._process.is_running():
             return []
         for folder in _JVM_FOLDERS if file.endswith(_JVM) else ("",):
             with suppress(OSError, ValueError, EngineError):
-                path = mounts.within(self._root, os.path.join(self._directory, folder, file))
+                path = mounts.resolve_in_root(self._root, os.path.join(self._directory, folder, file))
                 is_own_source = path.endswith(_SUFFIXES) and is_inside(path, self._readable)
                 if is_own_source and not credentials.may_hold_own_secret(Path(path)):
                     return self._read(path).decode("utf-8-sig", "replace").split("\n")
         return []
 
     def _read(self, path: str) -> bytes:
-        """Follows no link: `path` has none, unless the process has just made one."""
+        """Reads a source file with the rights of the process. It follows no link: `path` has none, unless the process has
+        just made one.
+        """
         descriptor = os.open(self._root or "/", os.O_PATH)
         try:
             for part in Path(path).parts[1:]:
-                self._check(os.fstat(descriptor), stat.S_IXOTH)
+                self._check_permission(os.fstat(descriptor), stat.S_IXOTH)
                 outer, descriptor = descriptor, os.open(part, os.O_PATH | os.O_NOFOLLOW, dir_fd=descriptor)
                 os.close(outer)
-            self._check(status := os.fstat(descriptor), stat.S_IROTH)
+            self._check_permission(status := os.fstat(descriptor), stat.S_IROTH)
             # PHP loads a file for each request.
             is_changed = status.st_mtime > self._started + START_ERROR and not path.endswith(".php")
             if not stat.S_ISREG(status.st_mode) or status.st_size > MAX_SIZE or is_changed:
@@ -68,7 +72,7 @@ class Sources:
         finally:
             os.close(descriptor)
 
-    def _check(self, status: os.stat_result, right: int) -> None:
+    def _check_permission(self, status: os.stat_result, right: int) -> None:
         if status.st_uid == self._user:
             rights = (status.st_mode & stat.S_IRWXU) >> 6
         elif status.st_gid == self._group:
@@ -80,7 +84,7 @@ class Sources:
 
 
 def of_processes(pids: list[int]) -> Sources | None:
-    """Those of the last process that can be examined: a worker has fewer rights than its master."""
+    """Returns the sources of the last process that can be examined, since a worker has fewer rights than its master."""
     for pid in reversed(pids):
         with suppress(psutil.Error, OSError):
             return Sources(pid, pids)

@@ -33,14 +33,14 @@ class Block(NamedTuple):
 
 
 class Preloads:
-    """Those of the processes below one relay. The folder is open only during a call."""
+    """Asks the preloads in the processes below one relay for their stacks. The folder is open only during a call."""
 
     def __init__(self, link: str) -> None:
         self._link, self._token, self._deadline = link, "", 0.0
 
     @classmethod
     def of(cls, pid: int) -> "Preloads | None":
-        """Returns None if the process is not under `exec`, or that has added no preloads."""
+        """Returns the preloads of the process's relay, or None if it is not under `exec` or has no preloads."""
         with suppress(OSError):
             if relay := under_exec.relay_of(pid):
                 for link in Path(f"/proc/{relay}/fd").iterdir():
@@ -51,26 +51,26 @@ class Preloads:
 
     def renew(self) -> None:
         """Has Node.js note stacks for the next 10 s. Raises OSError."""
-        with self._folder() as folder:
+        with self._open_folder() as folder:
             try:
                 os.utime(QUESTION, dir_fd=folder, follow_symlinks=False)
             except FileNotFoundError:
-                self._write(folder, "")
+                self._write_question(folder, "")
 
     def ask(self) -> None:
-        """Raises OSError."""
+        """Writes a new question, which each process answers with its stacks. Raises OSError."""
         self._clear_answers()
         self._token, self._deadline = os.urandom(12).hex(), 0.0
-        with self._folder() as folder:
-            self._write(folder, self._token)
+        with self._open_folder() as folder:
+            self._write_question(folder, self._token)
 
     def answer(self, pid: int, *, needs_signal: bool = False) -> list[Block] | None:
-        """Returns None if the process does not answer. Raises OSError."""
-        if needs_signal and not _signal(pid):
+        """Waits for the stacks of one process, and returns None if it does not answer. Raises OSError."""
+        if needs_signal and not _signal_if_caught(pid):
             return None
-        fields = _status(pid)
+        fields = _read_proc_status(pid)
         self._deadline = self._deadline or time.monotonic() + TIMEOUT
-        with self._folder(ANSWERS) as folder:
+        with self._open_folder(ANSWERS) as folder:
             name, last = f"{self._token}-{fields['NSpid'][-1]}", max(self._deadline, time.monotonic() + 0.2)
             while not os.access(name, os.F_OK, dir_fd=folder):
                 if time.monotonic() > last:
@@ -90,19 +90,19 @@ class Preloads:
         ]
 
     def close(self) -> None:
-        with suppress(OSError), self._folder() as folder:
+        with suppress(OSError), self._open_folder() as folder:
             os.unlink(QUESTION, dir_fd=folder)
             self._clear_answers()
 
     def _clear_answers(self) -> None:
-        with self._folder(ANSWERS) as folder:
+        with self._open_folder(ANSWERS) as folder:
             for name in os.listdir(folder):
                 with suppress(OSError):
                     os.unlink(name, dir_fd=folder)
 
     @contextmanager
-    def _folder(self, name: str = ".") -> Iterator[int]:
-        """Follows no link inside it, since it may be another user's."""
+    def _open_folder(self, name: str = ".") -> Iterator[int]:
+        """Opens the relay's folder, or one in it. It follows no link there, since the folder may be another user's."""
         if not os.path.basename(os.readlink(self._link)).startswith(PREFIX):
             raise FileNotFoundError(self._link)  # another process has the relay's pid by now
         descriptor = os.open(f"{self._link}/{name}", os.O_DIRECTORY | os.O_NOFOLLOW)
@@ -112,7 +112,7 @@ class Preloads:
             os.close(descriptor)
 
     @staticmethod
-    def _write(folder: int, token: str) -> None:
+    def _write_question(folder: int, token: str) -> None:
         name = os.urandom(8).hex()
         with open(os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL, dir_fd=folder), "w") as file:
             os.fchmod(file.fileno(), 0o644)
@@ -120,16 +120,16 @@ class Preloads:
         os.rename(name, QUESTION, src_dir_fd=folder, dst_dir_fd=folder)
 
 
-def _status(pid: int) -> dict[str, list[str]]:
+def _read_proc_status(pid: int) -> dict[str, list[str]]:
     lines = Path(f"/proc/{pid}/status").read_text("utf-8", "replace").splitlines()
     return {name: value.split() for name, _, value in (line.partition(":") for line in lines)}
 
 
-def _signal(pid: int) -> bool:
-    """Only a process that catches the signal gets it: any other would end."""
+def _signal_if_caught(pid: int) -> bool:
+    """Sends SIGNAL and returns True if the process catches it. Any other process would die of it."""
     with ExitStack() as opened:
         process = descriptors.of_process(pid)
         opened.callback(os.close, process)
-        if is_caught := bool(int(_status(pid)["SigCgt"][0], 16) >> (SIGNAL - 1) & 1):
+        if is_caught := bool(int(_read_proc_status(pid)["SigCgt"][0], 16) >> (SIGNAL - 1) & 1):
             descriptors.send_signal(process, SIGNAL)
     return is_caught

@@ -52,10 +52,10 @@ def why_not_available() -> str:
         bases = capture([os.getpid()])["bases"].values()
     except EngineError as error:
         return str(error)
-    return next(filter(None, map(_closed, bases)), "")
+    return next(filter(None, map(_why_not_writable, bases)), "")
 
 
-def _closed(base: str) -> str:
+def _why_not_writable(base: str) -> str:
     if os.statvfs(base).f_flag & os.ST_RDONLY:
         return f"Can't limit CPU or memory: {base} is mounted read-only. Mount it writable."
     if not (os.access(base, os.W_OK) and os.access(f"{base}/cgroup.procs", os.W_OK)):
@@ -68,15 +68,18 @@ def capture(pids: list[int]) -> Captured:
 
     `off` lists the groups of v2 that do not hand the controller to their children, the outermost first.
     """
-    groups = {str(pid): {c: str(p) for c in CONTROLLERS if (p := hierarchies.place(pid, c))} for pid in pids}
+    groups = {
+        str(pid): {c: str(p) for c in CONTROLLERS if (p := hierarchies.group_directory(pid, c))}
+        for pid in pids
+    }
     main = groups[str(pids[0])]
     if not main:
         raise Refused(
             "Can't limit CPU or memory: no control groups (cgroups) are available.",
             "Mount them at /sys/fs/cgroup.",
         )
-    bases = {c: str(hierarchies.base(Path(group))) for c, group in main.items()}
-    off = {c: hierarchies.off(Path(base), c) for c, base in bases.items()}
+    bases = {c: str(hierarchies.parent_for_new_group(Path(group))) for c, group in main.items()}
+    off = {c: hierarchies.groups_without_controller(Path(base), c) for c, base in bases.items()}
     return {"main": main, "groups": groups, "bases": bases, "off": off}
 
 
@@ -95,18 +98,18 @@ def limit(
                 "The node already uses more memory than the limit.",
                 "Raise the limit.",
             )
-        group = _make(captured, controller, mark)
-        _limit(group, controller, amount)
-        _fill(group, pids)
+        group = _create_group(captured, controller, mark)
+        _set_limit(group, controller, amount)
+        _move_all_into(group, pids)
 
 
-def unlimit(captured: Captured, mark: str) -> None:
+def remove_limits(captured: Captured, mark: str) -> None:
     """Moves the processes of the fault's groups back, and removes these groups. Idempotent."""
-    for group in _found(mark):
+    for group in _find_fault_groups(mark):
         for controller, base in captured["bases"].items():
             if str(group.parent) == base:
-                _empty(group, captured, controller)
-        counted = hierarchies.counted_by(group)
+                _move_all_back(group, captured, controller)
+        counted = hierarchies.controllers_of(group)
         _remove(group)
         for controller in counted:
             disable_controller(controller, captured["off"].get(controller, []))
@@ -120,35 +123,35 @@ def enable_controller(controller: str, groups: list[str]) -> None:
 def disable_controller(controller: str, groups: list[str]) -> None:
     """Disables the controller for the children of groups of v2 where `limit` enabled it, unless a child uses it."""
     for group in map(Path, reversed(groups)):
-        if not any(_limits(child, controller) for child in group.iterdir() if child.is_dir()):
+        if not any(_has_limits(child, controller) for child in group.iterdir() if child.is_dir()):
             with contextlib.suppress(EngineError):
                 _write(group / "cgroup.subtree_control", f"-{controller}")
 
 
-def _limits(group: Path, controller: str) -> bool:
+def _has_limits(group: Path, controller: str) -> bool:
     """Whether a group of v2 has limits of the controller, such as those of another fault or a service."""
     files = (group / name for name in UNLIMITED if name.startswith(f"{controller}."))
     return any(file.exists() and hierarchies.read(file).strip() != UNLIMITED[file.name] for file in files)
 
 
-def astray(captured: Captured, pids: list[int]) -> list[int]:
+def misplaced_pids(captured: Captured, pids: list[int]) -> list[int]:
     """The captured `pids` that are in other groups than before the fault."""
     return [
         pid
         for pid in pids
         for controller, group in captured["groups"][str(pid)].items()
-        if hierarchies.place(pid, controller) not in (Path(group), None)
+        if hierarchies.group_directory(pid, controller) not in (Path(group), None)
     ]
 
 
 def join(groups: Sequence[str]) -> None:
     """Moves this process into existing groups, whose limits then hold for what it starts as well."""
     for group in groups:
-        scopes.approach(group)
+        scopes.prepare_to_join(group)
         _write(Path(group, "cgroup.procs"), str(os.getpid()))
 
 
-def room(groups: Sequence[str]) -> float:
+def memory_left(groups: Sequence[str]) -> float:
     """The bytes of memory that processes of the groups may still take."""
     return min((room.left for room in memory_rooms(groups)), default=math.inf)
 
@@ -159,17 +162,17 @@ def memory_rooms(groups: Sequence[str]) -> list[hierarchies.MemoryRoom]:
 
 def remove(mark: str) -> None:
     """Removes the groups of the fault `mark`, whose processes are dead."""
-    for group in _found(mark):
+    for group in _find_fault_groups(mark):
         _remove(group)
 
 
-def left(mark: str) -> list[str]:
+def remaining_groups(mark: str) -> list[str]:
     """The groups of the fault `mark` that still exist."""
-    return [str(group) for group in _found(mark)]
+    return [str(group) for group in _find_fault_groups(mark)]
 
 
 @contextlib.contextmanager
-def around(mark: str, memory: int) -> Iterator[None]:
+def limit_own_memory(mark: str, memory: int) -> Iterator[None]:
     """Limits this process to `memory` bytes, where that takes no change to existing groups."""
     captured: Captured | None = None
     with contextlib.suppress(EngineError):
@@ -180,10 +183,10 @@ def around(mark: str, memory: int) -> Iterator[None]:
         yield
     finally:
         if captured:
-            unlimit(captured, mark)
+            remove_limits(captured, mark)
 
 
-def _make(captured: Captured, controller: str, mark: str) -> Path:
+def _create_group(captured: Captured, controller: str, mark: str) -> Path:
     enable_controller(controller, captured["off"].get(controller, []))
     made = Path(captured["bases"][controller], PREFIX + mark)
     try:
@@ -199,7 +202,7 @@ def _make(captured: Captured, controller: str, mark: str) -> Path:
     return made
 
 
-def _limit(group: Path, controller: str, amount: float) -> None:
+def _set_limit(group: Path, controller: str, amount: float) -> None:
     """Sets the limit, unless the group inherited a stricter one."""
     quota = max(MIN_QUOTA, round(amount * PERIOD))
     if not hierarchies.is_v2(group) and controller == "cpu":
@@ -217,17 +220,17 @@ def _limit(group: Path, controller: str, amount: float) -> None:
             _write(group / "memory.max", str(int(amount)))
 
 
-def _fill(group: Path, pids: Callable[[], set[int]]) -> None:
+def _move_all_into(group: Path, pids: Callable[[], set[int]]) -> None:
     """Moves processes into the group until none is left outside: they may fork meanwhile."""
     end = time.monotonic() + MOVE_TIMEOUT
     while outside := pids() - members_of(group):
         if time.monotonic() > end:
             raise EngineError(f"pid {min(outside)} could not be put into the control group {group}.")
         for pid in outside:
-            _enter(group, pid)
+            _move_process(group, pid)
 
 
-def _empty(group: Path, captured: Captured, controller: str) -> None:
+def _move_all_back(group: Path, captured: Captured, controller: str) -> None:
     end = time.monotonic() + MOVE_TIMEOUT
     while inside := members_of(group):
         if time.monotonic() > end:
@@ -235,10 +238,10 @@ def _empty(group: Path, captured: Captured, controller: str) -> None:
         for pid in inside:
             home = Path(captured["groups"].get(str(pid), {}).get(controller) or captured["main"][controller])
             home.mkdir(parents=True, exist_ok=True)  # an empty one may have been cleared away meanwhile
-            _enter(home, pid)
+            _move_process(home, pid)
 
 
-def _enter(group: Path, pid: int) -> None:
+def _move_process(group: Path, pid: int) -> None:
     try:
         (group / "cgroup.procs").write_text(str(pid))
     except ProcessLookupError:
@@ -249,9 +252,9 @@ def _enter(group: Path, pid: int) -> None:
         ) from None
 
 
-def _found(mark: str) -> list[Path]:
+def _find_fault_groups(mark: str) -> list[Path]:
     groups = []
-    for mount_point in {mount.at for mount in hierarchies.mounted()}:
+    for mount_point in {mount.at for mount in hierarchies.mounted_hierarchies()}:
         for path, names, _ in os.walk(mount_point):
             groups += [Path(path, name) for name in names if name == PREFIX + mark]
     return groups

@@ -21,7 +21,7 @@ def disks() -> list[str]:
 
 
 def why_not_allowed() -> str:
-    """systemd gives its users the controller io only where that is configured."""
+    """Returns why this user can't limit disks, or "". systemd delegates the controller io only if configured to."""
     uid = os.geteuid()
     delegated = Path(f"/sys/fs/cgroup/user.slice/user-{uid}.slice/user@{uid}.service/cgroup.controllers")
     if uid == 0 or (delegated.exists() and "io" in hierarchies.read(delegated).split()):
@@ -31,7 +31,7 @@ def why_not_allowed() -> str:
 
 def capture(pid: int) -> Captured:
     """The group that limits the disks for `pid`, with its present limits. Raises Refused where there is none."""
-    group = hierarchies.place(pid, "io") or hierarchies.place(pid, "blkio")
+    group = hierarchies.group_directory(pid, "io") or hierarchies.group_directory(pid, "blkio")
     if group is None or not (
         (group / "io.max").exists() or (group / "blkio.throttle.read_bps_device").exists()
     ):
@@ -41,7 +41,12 @@ def capture(pid: int) -> Captured:
         )
     if not (devices := disks()):
         raise Refused("This host has no disks that can be limited.")
-    return {"group": str(group), "disks": devices, "limits": _read(group), "moved": moved(group, devices)}
+    return {
+        "group": str(group),
+        "disks": devices,
+        "limits": _read_limits(group),
+        "moved": bytes_transferred(group, devices),
+    }
 
 
 def limit(captured: Captured, rate: int, operations: int | None) -> None:
@@ -51,26 +56,28 @@ def limit(captured: Captured, rate: int, operations: int | None) -> None:
     )
     for disk in captured["disks"]:
         had = captured["limits"].get(disk, {})
-        _write(Path(captured["group"]), disk, {k: min(v, int(had.get(k, v))) for k, v in wanted.items()})
+        _write_limits(
+            Path(captured["group"]), disk, {k: min(v, int(had.get(k, v))) for k, v in wanted.items()}
+        )
 
 
 def restore(captured: Captured) -> None:
-    """Idempotent; a container that was restarted has a new group, or none."""
+    """Restores the group's disk limits. Idempotent, also if a restarted container has a new group or none."""
     group = Path(captured["group"])
-    if changed(captured):
+    if describe_changes(captured):
         for disk in captured["disks"]:
-            _write(group, disk, dict.fromkeys(KEYS, None) | captured["limits"].get(disk, {}))
+            _write_limits(group, disk, dict.fromkeys(KEYS, None) | captured["limits"].get(disk, {}))
 
 
-def changed(captured: Captured) -> str:
-    """The limits of the captured disks that are not as they were, in words; "" where all are."""
+def describe_changes(captured: Captured) -> str:
+    """Describes the disk limits that differ from the captured ones, or returns ""."""
     group = Path(captured["group"])
-    now = _read(group) if group.exists() else captured["limits"]
+    now = _read_limits(group) if group.exists() else captured["limits"]
     different = [disk for disk in captured["disks"] if now.get(disk) != captured["limits"].get(disk)]
     return ", ".join(f"{disk} {now.get(disk, 'unlimited')}" for disk in different)
 
 
-def moved(group: Path, devices: list[str]) -> int:
+def bytes_transferred(group: Path, devices: list[str]) -> int:
     """The bytes that the group has read from and written to these disks."""
     if (group / "io.max").exists():
         lines = [line.split() for line in hierarchies.read(group / "io.stat").splitlines()]
@@ -82,8 +89,8 @@ def moved(group: Path, devices: list[str]) -> int:
     return sum(int(words[2]) for words in lines if words[0] in devices and words[1] in ("Read", "Write"))
 
 
-def _read(group: Path) -> dict[str, dict[str, int]]:
-    """By disk, the limits that are set."""
+def _read_limits(group: Path) -> dict[str, dict[str, int]]:
+    """Returns the limits that are set in the group, by disk."""
     limits: dict[str, dict[str, int]] = {}
     if (group / "io.max").exists():
         for line in hierarchies.read(group / "io.max").splitlines():
@@ -97,8 +104,8 @@ def _read(group: Path) -> dict[str, dict[str, int]]:
     return {disk: values for disk, values in limits.items() if values}
 
 
-def _write(group: Path, disk: str, limits: dict[str, int | None]) -> None:
-    """None removes a limit."""
+def _write_limits(group: Path, disk: str, limits: dict[str, int | None]) -> None:
+    """Sets the group's limits for one disk. None removes a limit."""
     try:
         if (group / "io.max").exists():
             words = (f"{key}={'max' if value is None else value}" for key, value in limits.items())

@@ -28,7 +28,7 @@ BESIDE = re.compile(r"conmon|\.(mount|service)$")
 def name_of(id: str, pid: int) -> str:
     """The name of the group of the container whose first process is `pid`; its `id` where that can't be seen."""
     with suppress(EngineError):
-        for path in hierarchies.paths(hierarchies.read(Path(f"/proc/{pid}/cgroup"))).values():
+        for path in hierarchies.parse_group_paths(hierarchies.read(Path(f"/proc/{pid}/cgroup"))).values():
             if name := next((part for part in path.split("/") if id in part), ""):
                 return name
     return id
@@ -39,9 +39,9 @@ def are_writable(limits: Captured) -> bool:
 
 
 def capture(word: str) -> Captured:
-    """By controller, the file with the limit of the group that has `word` in its name, and its text."""
+    """Returns the path and text of each controller's limit file, for the group with `word` in its name."""
     limits: Captured = {}
-    for mount in hierarchies.mounted():
+    for mount in hierarchies.mounted_hierarchies():
         for path, names, _ in os.walk(mount.at):
             for group in (Path(path, name) for name in names if word in name and not BESIDE.search(name)):
                 for controller, files in FILES.items():
@@ -50,7 +50,9 @@ def capture(word: str) -> Captured:
     return limits
 
 
-def refuse_more(had_cpu: float | None, had_memory: int | None, cpu: float | None, memory: int | None) -> None:
+def refuse_ineffective_limit(
+    had_cpu: float | None, had_memory: int | None, cpu: float | None, memory: int | None
+) -> None:
     """Raises Refused where a node has no more than `cpu` processors or `memory` bytes already."""
     if cpu is not None and had_cpu is not None and had_cpu <= cpu:
         raise Refused(
@@ -64,13 +66,13 @@ def refuse_more(had_cpu: float | None, had_memory: int | None, cpu: float | None
 
 
 def lower(limits: Captured, cpu: float | None, memory: int | None) -> None:
-    """Allows `cpu` processors and `memory` bytes; None leaves a limit as it is. Raises Refused."""
+    """Limits the group to `cpu` processors and `memory` bytes. None leaves a limit as it is. Raises Refused."""
     if memory is not None and memory < MIN_MEMORY:
         raise Refused("A container needs at least 6 MiB of memory.", "Raise the limit.")
     if cpu is not None:
         file = Path(limits["cpu"]["file"])
         period = int(
-            _words(limits["cpu"]["text"])[1]
+            _split_cpu_max(limits["cpu"]["text"])[1]
             if file.name == "cpu.max"
             else hierarchies.read(file.parent / PERIOD)
         )
@@ -81,19 +83,19 @@ def lower(limits: Captured, cpu: float | None, memory: int | None) -> None:
 
 
 def restore(limits: Captured) -> None:
-    """Idempotent. A container that has ended or was restarted has no such group any more, or a new one."""
+    """Writes the captured limits back. Idempotent, also if the container has ended or has a new group."""
     for limit in limits.values():
         file = Path(limit["file"])
         if file.exists() and hierarchies.read(file) != limit["text"]:
             _write(file, limit["text"])
 
 
-def exist(limits: Captured) -> bool:
+def groups_exist(limits: Captured) -> bool:
     """Whether the groups are still there: they end with their container, one after the other."""
     return all(Path(limit["file"]).exists() for limit in limits.values())
 
 
-def changed(limits: Captured) -> bool:
+def have_changed(limits: Captured) -> bool:
     files = [(Path(limit["file"]), limit["text"]) for limit in limits.values()]
     return any(file.exists() and hierarchies.read(file) != text for file, text in files)
 
@@ -104,7 +106,7 @@ def read(limits: Captured) -> tuple[float | None, int | None]:
     processors, size = None, None
     if cpu and cpu.exists():
         quota, period = (
-            _words(hierarchies.read(cpu))
+            _split_cpu_max(hierarchies.read(cpu))
             if cpu.name == "cpu.max"
             else (hierarchies.read(cpu).strip(), hierarchies.read(cpu.parent / PERIOD))
         )
@@ -130,9 +132,9 @@ def usage(groups: Iterable[str]) -> Usage | None:
         }
         cpu, memory = read(limits)
     except EngineError:
-        if exist(limits):
+        if groups_exist(limits):
             raise
-    if not limits or not exist(limits):
+    if not limits or not groups_exist(limits):
         return None
     return Usage(
         cpu,
@@ -145,7 +147,7 @@ def usage(groups: Iterable[str]) -> Usage | None:
 
 
 def _counters(group: Path) -> dict[str, int]:
-    """The figures in the COUNTERS of a group, by their keys; one that is alone in its file by the name of that."""
+    """Returns the figures in a group's COUNTERS by key. A file with a single figure gives its name as the key."""
     counters = {}
     for file in (group / name for name in COUNTERS if (group / name).exists()):
         for line in hierarchies.read(file).splitlines():
@@ -154,7 +156,7 @@ def _counters(group: Path) -> dict[str, int]:
     return counters
 
 
-def _words(text: str) -> tuple[str, str]:
+def _split_cpu_max(text: str) -> tuple[str, str]:
     quota, period = text.split()
     return quota, period
 

@@ -43,7 +43,7 @@ class MemoryRoom:
     left: int
 
 
-def mounts(mountinfo: str) -> list[Mount]:
+def parse_mounts(mountinfo: str) -> list[Mount]:
     """The hierarchies in the text of /proc/self/mountinfo."""
     hierarchies = []
     for line in mountinfo.splitlines():
@@ -56,7 +56,7 @@ def mounts(mountinfo: str) -> list[Mount]:
     return hierarchies
 
 
-def paths(cgroup: str) -> dict[str, str]:
+def parse_group_paths(cgroup: str) -> dict[str, str]:
     """The group of each controller, from the text of /proc/PID/cgroup; that of v2 has the key ""."""
     groups = {}
     for line in cgroup.splitlines():
@@ -65,13 +65,13 @@ def paths(cgroup: str) -> dict[str, str]:
     return groups
 
 
-def place(pid: int, controller: str) -> Path | None:
+def group_directory(pid: int, controller: str) -> Path | None:
     """The directory of the group that controls `controller` for `pid`; None where it cannot be seen."""
-    return _place(read(Path(f"/proc/{pid}/cgroup")), controller, mounted())
+    return _find_group_directory(read(Path(f"/proc/{pid}/cgroup")), controller, mounted_hierarchies())
 
 
-def _place(cgroup: str, controller: str, hierarchies: list[Mount]) -> Path | None:
-    groups = paths(cgroup)
+def _find_group_directory(cgroup: str, controller: str, hierarchies: list[Mount]) -> Path | None:
+    groups = parse_group_paths(cgroup)
     for mount in hierarchies:
         path = groups.get(controller if mount.version == 1 else "", "/..")
         if controller not in _controllers(mount) or path.startswith("/..") or mount.root.startswith("/.."):
@@ -82,19 +82,25 @@ def _place(cgroup: str, controller: str, hierarchies: list[Mount]) -> Path | Non
     return None
 
 
-def places(pid: int) -> list[Path]:
+def group_directories(pid: int) -> list[Path]:
     """The directories of all groups that `pid` is in (those that can be seen)."""
-    return _places(read(Path(f"/proc/{pid}/cgroup")))
+    return _find_group_directories(read(Path(f"/proc/{pid}/cgroup")))
 
 
 @host_snapshot.once
-def _places(cgroup: str) -> list[Path]:
-    hierarchies = mounted()
+def _find_group_directories(cgroup: str) -> list[Path]:
+    hierarchies = mounted_hierarchies()
     controllers = {controller for mount in hierarchies for controller in _controllers(mount)}
-    return sorted({group for controller in controllers if (group := _place(cgroup, controller, hierarchies))})
+    return sorted(
+        {
+            group
+            for controller in controllers
+            if (group := _find_group_directory(cgroup, controller, hierarchies))
+        }
+    )
 
 
-def base(group: Path) -> Path:
+def parent_for_new_group(group: Path) -> Path:
     """The parent for a new group that takes over processes of `group`. Raises Refused where there is none."""
     at_the_top = not (group / "cgroup.type").exists()
     if not is_v2(group) or at_the_top:
@@ -108,28 +114,28 @@ def base(group: Path) -> Path:
     return group.parent
 
 
-def off(group: Path, controller: str) -> list[str]:
+def groups_without_controller(group: Path, controller: str) -> list[str]:
     """The groups of v2 down to `group` that do not enable `controller` for their children, the outermost first."""
     if not is_v2(group) or controller in read(group / "cgroup.subtree_control").split():
         return []
     has_it = controller in read(group / "cgroup.controllers").split()
-    return [*([] if has_it else off(group.parent, controller)), str(group)]
+    return [*([] if has_it else groups_without_controller(group.parent, controller)), str(group)]
 
 
 def memory_left() -> int | None:
     """Bytes that this process can still allocate within its groups, without those of faults; None if unknown."""
-    rooms = memory_rooms(place(os.getpid(), "memory"))
+    rooms = memory_rooms(group_directory(os.getpid(), "memory"))
     return min((room.left for room in rooms if not room.group.name.startswith(PREFIX)), default=None)
 
 
 def memory_rooms(group: Path | None) -> list[MemoryRoom]:
     """The room in the group and in each group above it, such as that of its pod."""
-    if group is None or (room := _room(group)) is None:
+    if group is None or (room := _memory_room(group)) is None:
         return []
     return [room, *memory_rooms(group.parent)]
 
 
-def _room(group: Path) -> MemoryRoom | None:
+def _memory_room(group: Path) -> MemoryRoom | None:
     for limit_file, usage_file, cached, unwritten in _MEMORY_FILES:
         if (group / limit_file).exists():
             if (text := read(group / limit_file).strip()) == "max":
@@ -148,20 +154,20 @@ def is_v2(group: Path) -> bool:
     return (group / "cgroup.controllers").exists()
 
 
-def counted_by(group: Path) -> list[str]:
+def controllers_of(group: Path) -> list[str]:
     """The controllers of a group of v2; none for a group of v1, which has no such file."""
     return read(group / "cgroup.controllers").split() if is_v2(group) else []
 
 
 @host_snapshot.once
-def mounted() -> list[Mount]:
-    return mounts(read(Path("/proc/self/mountinfo")))
+def mounted_hierarchies() -> list[Mount]:
+    return parse_mounts(read(Path("/proc/self/mountinfo")))
 
 
 def mount_whole() -> None:
     """In a privileged container, mounts the hierarchies of v1 whole: its runtime shows only the container's own groups."""
-    whole = {mount.controllers - {"rw", "ro"} for mount in mounted() if mount.root == "/"}
-    for mount in mounted():
+    whole = {mount.controllers - {"rw", "ro"} for mount in mounted_hierarchies() if mount.root == "/"}
+    for mount in mounted_hierarchies():
         if mount.version == 1 and (options := mount.controllers - {"rw", "ro"}) not in whole:
             with contextlib.suppress(OSError):  # without the rights, faults that need a group are refused
                 os.makedirs(at := f"{mount.at}.whole", exist_ok=True)

@@ -66,12 +66,12 @@ def free_address(pid: int) -> str:
 def _random_address() -> str:
     """An address of 127.64.0.0/10 on which a name server can listen; raises OSError where this one is taken."""
     address = f"127.{random.randint(64, 127)}.{random.randint(1, 254)}.{random.randint(1, 254)}"
-    for listener in _sockets(address):
+    for listener in _bind_sockets(address):
         listener.close()
     return address
 
 
-def _sockets(address: str) -> list[socket.socket]:
+def _bind_sockets(address: str) -> list[socket.socket]:
     datagrams = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     streams = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     try:
@@ -91,9 +91,9 @@ def _sockets(address: str) -> list[socket.socket]:
 def serve(
     address: str, upstreams: Sequence[str], harm: Harm, alive: Callable[[], bool], ready: Callable[[], None]
 ) -> None:
-    """Serves as long as `alive()`; calls `ready` when it has begun. Raises EngineError where it cannot."""
+    """Answers DNS queries at `address` while `alive()`, and calls `ready` once it listens. Raises EngineError."""
     try:
-        datagrams, streams = _sockets(address)
+        datagrams, streams = _bind_sockets(address)
     except OSError as error:
         raise EngineError(f"No name server could be started on {address}: {error.strerror}.") from None
     with datagrams, streams:
@@ -128,8 +128,8 @@ class _Server:
         ready: Callable[[], None],
     ) -> None:
         loop = asyncio.get_running_loop()
-        loop.add_reader(datagrams, self._datagram, datagrams)
-        server = await asyncio.start_server(self._stream, sock=streams)
+        loop.add_reader(datagrams, self._receive_datagram, datagrams)
+        server = await asyncio.start_server(self._serve_tcp_client, sock=streams)
         ready()
         while await asyncio.to_thread(alive):
             await asyncio.sleep(POLL_INTERVAL)
@@ -138,7 +138,7 @@ class _Server:
         for task in self.going:
             task.cancel()
 
-    def _datagram(self, datagrams: socket.socket) -> None:
+    def _receive_datagram(self, datagrams: socket.socket) -> None:
         with contextlib.suppress(OSError):
             question, sender = datagrams.recvfrom(65535)
             task = asyncio.ensure_future(self._answer_datagram(datagrams, question, sender))
@@ -146,38 +146,38 @@ class _Server:
             task.add_done_callback(self.going.discard)
 
     async def _answer_datagram(self, datagrams: socket.socket, question: bytes, sender: object) -> None:
-        answer = await self._answer(question, _ask_datagram)
+        answer = await self._answer(question, _forward_over_udp)
         if answer:
             with contextlib.suppress(OSError):
                 datagrams.sendto(answer, sender)  # type: ignore[call-overload]  # an address, as it came
 
-    async def _stream(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _serve_tcp_client(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.suppress(OSError, EOFError):
             while True:
-                question = await _read(reader)
-                answer = await self._answer(question, _ask_stream)
+                question = await _read_tcp_message(reader)
+                answer = await self._answer(question, _forward_over_tcp)
                 if answer is not None:
                     writer.write(struct.pack("!H", len(answer)) + answer)
                     await writer.drain()
         writer.close()
 
     async def _answer(self, question: bytes, ask: Callable[[str, bytes], Awaitable[bytes]]) -> bytes | None:
-        name = _name(question)
+        name = _queried_name(question)
         if name == HITS:
-            return _text(question, str(self.hits))
+            return _txt_response(question, str(self.hits))
         if name is not None and self.harm.fits(name):
             self.hits += 1
             await asyncio.sleep(self.harm.later())
             if self.harm.answer:
-                return _refused(question, self.harm.answer)
+                return _failure_response(question, self.harm.answer)
         for upstream in self.upstreams:
             with contextlib.suppress(OSError, EOFError, TimeoutError):
                 return await asyncio.wait_for(ask(upstream, question), UPSTREAM_TIMEOUT)
         return None
 
 
-def _name(question: bytes) -> str | None:
-    """The name in a query; None where it is none."""
+def _queried_name(question: bytes) -> str | None:
+    """Returns the name that a DNS query asks for, or None if the bytes are not a query."""
     import dns.exception
     import dns.message
 
@@ -188,7 +188,7 @@ def _name(question: bytes) -> str | None:
     return message.question[0].name.to_text() if message.question else None
 
 
-def _refused(question: bytes, answer: str) -> bytes | None:
+def _failure_response(question: bytes, answer: str) -> bytes | None:
     import dns.message
     import dns.rcode
 
@@ -199,7 +199,7 @@ def _refused(question: bytes, answer: str) -> bytes | None:
     return made.to_wire()
 
 
-def _text(question: bytes, text: str) -> bytes:
+def _txt_response(question: bytes, text: str) -> bytes:
     import dns.message
     import dns.rrset
 
@@ -208,7 +208,7 @@ def _text(question: bytes, text: str) -> bytes:
     return made.to_wire()
 
 
-class _Once(asyncio.DatagramProtocol):
+class _AnswerWaiter(asyncio.DatagramProtocol):
     """Waits for the datagram that answers the query with this `id`."""
 
     def __init__(self, id: bytes) -> None:
@@ -224,10 +224,10 @@ class _Once(asyncio.DatagramProtocol):
             self.answer.set_exception(exc)
 
 
-async def _ask_datagram(upstream: str, question: bytes) -> bytes:
+async def _forward_over_udp(upstream: str, question: bytes) -> bytes:
     loop = asyncio.get_running_loop()
     transport, waiting = await loop.create_datagram_endpoint(
-        lambda: _Once(question[:2]), remote_addr=(upstream, PORT)
+        lambda: _AnswerWaiter(question[:2]), remote_addr=(upstream, PORT)
     )
     try:
         transport.sendto(question)
@@ -236,15 +236,15 @@ async def _ask_datagram(upstream: str, question: bytes) -> bytes:
         transport.close()
 
 
-async def _ask_stream(upstream: str, question: bytes) -> bytes:
+async def _forward_over_tcp(upstream: str, question: bytes) -> bytes:
     reader, writer = await asyncio.open_connection(upstream, PORT)
     try:
         writer.write(struct.pack("!H", len(question)) + question)
-        return await _read(reader)
+        return await _read_tcp_message(reader)
     finally:
         writer.close()
 
 
-async def _read(reader: asyncio.StreamReader) -> bytes:
+async def _read_tcp_message(reader: asyncio.StreamReader) -> bytes:
     (length,) = struct.unpack("!H", await reader.readexactly(2))
     return await reader.readexactly(length)

@@ -23,9 +23,9 @@ def root_of(pid: int) -> str:
     return "" if pid == os.getpid() else f"/proc/{pid}/root"
 
 
-def target(pid: int) -> str:
+def real_path(pid: int) -> str:
     """The path of the resolv.conf of `pid`, links resolved, as it sees it. Raises Refused where it can have none."""
-    path = mounts.within(root_of(pid), PATH)
+    path = mounts.resolve_in_root(root_of(pid), PATH)
     if not os.path.isdir(root_of(pid) + os.path.dirname(path)):
         raise Refused(
             f"{PATH} points to {path}, whose directory is missing.", "Repair the symbolic link first."
@@ -50,25 +50,25 @@ def servers(text: str | None) -> list[str]:
     return addresses[:_MAX_SERVERS] or ["127.0.0.1"]
 
 
-def ours(text: str | None, address: str, mark: str) -> str:
-    """The text with our name server in place of the others; search domains and options stay."""
+def replace_servers(text: str | None, address: str, mark: str) -> str:
+    """Returns a resolv.conf with `address` as its only name server. Search domains and options stay."""
     kept = [line for line in (text or "").splitlines() if line.split()[:1] != ["nameserver"]]
     return "\n".join([f"# chaosboard {mark}", *kept, f"nameserver {address}", ""])
 
 
-def file(mark: str) -> Path:
+def replacement_file(mark: str) -> Path:
     return state.root() / "dns" / f"{mark}.conf"
 
 
-def lay(mark: str, text: str) -> Path:
-    file(mark).parent.mkdir(parents=True, exist_ok=True)
-    file(mark).write_text(text)
-    file(mark).chmod(0o644)
-    return file(mark)
+def write_replacement(mark: str, text: str) -> Path:
+    replacement_file(mark).parent.mkdir(parents=True, exist_ok=True)
+    replacement_file(mark).write_text(text)
+    replacement_file(mark).chmod(0o644)
+    return replacement_file(mark)
 
 
-def before(mark: str, path: str) -> list[str]:
-    """The command to put before that of a process, so that our file covers `path` for it alone."""
+def command_prefix(mark: str, path: str) -> list[str]:
+    """Returns the words that start a command with the fault's resolv.conf mounted over `path`, for it alone."""
     unshare, mount, sh = (shutil.which(name) or name for name in PROGRAMS)
     return [
         unshare,
@@ -80,19 +80,19 @@ def before(mark: str, path: str) -> list[str]:
         _SCRIPT,
         "sh",
         mount,
-        str(file(mark)),
+        str(replacement_file(mark)),
         path,
     ]
 
 
-def make(pid: int, path: str) -> None:
-    """Makes an empty file to mount ours over; to programs an empty file is the same as none."""
+def create_placeholder(pid: int, path: str) -> None:
+    """Creates a missing resolv.conf as an empty file to mount over. Programs treat it like no file."""
     with contextlib.suppress(FileExistsError):
         os.close(os.open(root_of(pid) + path, os.O_CREAT | os.O_EXCL, 0o644))
 
 
-def unmake(pid: int, path: str) -> None:
-    """Removes what `make` made, unless somebody has written to it since."""
+def remove_placeholder(pid: int, path: str) -> None:
+    """Removes the empty resolv.conf that was created to mount over, unless it has content by now."""
     with contextlib.suppress(OSError):
         if os.path.getsize(root_of(pid) + path) == 0:
             os.unlink(root_of(pid) + path)

@@ -29,7 +29,7 @@ MAX_YOUNG = 128  # the newest pids among which a successor is sought
 
 
 class Monitor:
-    """The thread runs only while a node is watched."""
+    """Waits for the exits of nodes' processes in one thread, which runs only while a node is watched."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -61,7 +61,7 @@ class Monitor:
                 self._watch_children(lineage)
 
     def exits(self, lineage: Lineage, *, last: bool = False) -> list[Exit]:
-        """The exits since the call before. The `last` call ends the watch."""
+        """Returns the node's exits since the previous call. With `last`, it also ends the watch."""
         with self._lock:
             self._collect()
             if last:
@@ -104,6 +104,7 @@ class Monitor:
             self._release(pidfd)
 
     def _run(self, epoll: "select.epoll") -> None:
+        """Collects exits and looks for successors in rounds, until no node is watched."""
         debt = 0.0  # seconds to rest, so that a host that starts many processes can't keep this thread busy
         while True:
             used, began = time.thread_time(), time.monotonic()
@@ -117,7 +118,7 @@ class Monitor:
                         self._connector.close()
                     self._epoll = self._connector = None
                     return
-                is_seeking = self._seek()
+                is_seeking = self._seek_successors()
                 interval = LIGHT_INTERVAL if all(one.is_light for one in self._lineages) else INTERVAL
             events, is_rested = select.poll(), debt < 1.0
             events.register(epoll, select.POLLIN)
@@ -134,15 +135,15 @@ class Monitor:
             lineage, pid = self._watched[pidfd]
             member = lineage.members[pid]
             while member.is_main or member.is_worker:
-                member.code = self._code(pidfd, member)
+                member.code = self._read_exit_code(pidfd, member)
                 if member.code is not None or time.monotonic() > deadline:
                     break
                 time.sleep(0.002)  # the kernel wakes a pidfd before it sends the event with the status
             self._release(pidfd)
-            lineage.ended(pid, at)
+            lineage.record_exit(pid, at)
         self._read_events()
 
-    def _code(self, pidfd: int, member: Member) -> int | None:
+    def _read_exit_code(self, pidfd: int, member: Member) -> int | None:
         zombie = exit_status.code_of_zombie(member.process) if member.is_inspectable else None
         self._read_events()
         codes = zombie, exit_status.code_of_reaped(pidfd), member.code, respawn.exit_code(member.process)
@@ -154,7 +155,7 @@ class Monitor:
                 if member := lineage.members.get(pid):
                     member.code = code
 
-    def _seek(self) -> bool:
+    def _seek_successors(self) -> bool:
         """Looks for the successors of main processes and workers. Returns whether any is awaited."""
         self._note_new_pids()
         refilling = [one for one in self._lineages if now_ns() - one.worker_ended_at < START_TIME * 1e9]
@@ -175,7 +176,7 @@ class Monitor:
         return bool(down or refilling)
 
     def _note_new_pids(self) -> None:
-        """The kernel gives out pids in order, so the newest one names all new processes without a scan of /proc."""
+        """Notes the pids of new processes. The kernel gives them out in order, so no scan of /proc is needed."""
         with suppress(OSError, ValueError):
             last, now = int(Path("/proc/loadavg").read_bytes().split()[-1]), time.monotonic()
             first = max(self._last_pid if self._last_pid <= last else 0, last - MAX_YOUNG)

@@ -53,7 +53,9 @@ def code_of_reaped(pidfd: int) -> int | None:
 
 
 def code_of_zombie(process: processes.Identity) -> int | None:
-    """The same until the parent reaps it. The kernel shows 0 to a user who may not inspect the process."""
+    """Returns the exit status or negative signal of a process that is not reaped yet, or None. The kernel shows 0 to a
+    user who may not inspect the process.
+    """
     with suppress(OSError, IndexError, ValueError):
         fields = Path(f"/proc/{process['pid']}/stat").read_bytes().rpartition(b")")[2].split()
         if fields[0] in b"ZX" and int(fields[19]) == process["started"]:

@@ -29,22 +29,23 @@ class OomKills:
         self._explained = 0  # the value of the group's counter up to which each kill has its exit
 
     def sample(self, pid: int) -> None:
+        """Records the counters of out-of-memory kills, for the host and for the control group of `pid`."""
         with suppress(EngineError, OSError):
             self._find_group(pid)
         if self._in_group and (time.monotonic() - self._sampled_at < SAMPLE_INTERVAL or _is_ending(pid)):
             return
         self._sampled_at = time.monotonic()
-        self._on_host.append(_count(HOST))
-        self._in_group.append(_count(self._file))
+        self._on_host.append(_read_kill_count(HOST))
+        self._in_group.append(_read_kill_count(self._file))
 
     def _find_group(self, pid: int) -> None:
         membership = hierarchies.read(Path(f"/proc/{pid}/cgroup"))
         if membership and (membership != self._membership or self._inode != _inode(self._file.parent)):
-            group = hierarchies.place(pid, "memory")
+            group = hierarchies.group_directory(pid, "memory")
             if _is_ending(pid):
                 return  # cgroup v1 shows it in the root group then
             files = [group / "memory.events", group / "memory.oom_control"] if group else []
-            self._file = next((file for file in files if _count(file) is not None), HOST)
+            self._file = next((file for file in files if _read_kill_count(file) is not None), HOST)
             self._membership, self._inode, self._explained = membership, _inode(self._file.parent), 0
             self._in_group.clear()
 
@@ -54,9 +55,9 @@ class OomKills:
             return False
         if not self._on_host or self._on_host[0] is None:
             return None
-        if _count(HOST) == self._on_host[0]:
+        if _read_kill_count(HOST) == self._on_host[0]:
             return False
-        before, now = self._in_group[0], _count(self._file)
+        before, now = self._in_group[0], _read_kill_count(self._file)
         if before is None or now is None or self._inode != _inode(self._file.parent):
             return True if code else None  # systemd and Docker remove the group with its last process
         if code == CHILD_KILLED:
@@ -67,8 +68,8 @@ class OomKills:
         return None
 
 
-def on_host() -> int | None:
-    return _count(HOST)
+def count_on_host() -> int | None:
+    return _read_kill_count(HOST)
 
 
 def _is_ending(pid: int) -> bool:
@@ -77,7 +78,7 @@ def _is_ending(pid: int) -> bool:
     return True
 
 
-def _count(file: Path) -> int | None:
+def _read_kill_count(file: Path) -> int | None:
     with suppress(OSError, IndexError):
         return int(file.read_bytes().partition(b"\noom_kill ")[2].split(maxsplit=1)[0])
     return None

@@ -19,7 +19,7 @@ from engine.wire.reach import NOWHERE
 def of_address(
     address: str, *, look_up: bool = True, by_name: bool = False, local: bool = False
 ) -> Footprint:
-    """Returns the socket at `host:port` or `udp://host:port`.
+    """Returns the footprint of the socket at `host:port` or `udp://host:port`.
 
     `by_name`: the server may tell its sites apart by their host names, as an ingress does.
     `local`: the node runs on this host, so another host may give its IP address to another container.
@@ -28,15 +28,15 @@ def of_address(
     host, port = split_address(address.removeprefix(UDP))
     if host.endswith(NOWHERE):
         return Footprint()
-    is_name = not _ips(host, look_up=False)
+    is_name = not _resolve_ips(host, look_up=False)
     own, near = set[str](), set[str]()
     if is_name:
         own.add(sockets.name(host.lower().rstrip("."), port, protocol, scoped=local))
-    for ip in _ips(host, look_up=look_up):
+    for ip in _resolve_ips(host, look_up=look_up):
         is_shared = is_name and by_name
         names = near if is_shared else own
         names.add(sockets.name(ip, port, protocol))
-        names.update(sockets.name(bound, port, protocol) for bound in _listening(ip, port).values())
+        names.update(sockets.name(bound, port, protocol) for bound in _listening_sockets(ip, port).values())
         if not sockets.is_loopback(ip):
             (near if local else names).add(sockets.name(ip, port, protocol, scoped=False))
         near |= of_ips([ip]).own
@@ -44,10 +44,10 @@ def of_address(
 
 
 def of_server(address: str, *, look_up: bool = True) -> Footprint:
-    """Returns the process of this host that answers at `host:port`, unless it only forwards to others."""
+    """Returns the footprint of the local process that answers at `host:port`, unless it only forwards."""
     host, port = split_address(address)
-    ips = _ips(host, look_up=look_up)
-    serving = {link: bound for ip in ips for link, bound in _listening(ip, port).items()}
+    ips = _resolve_ips(host, look_up=look_up)
+    serving = {link: bound for ip in ips for link, bound in _listening_sockets(ip, port).items()}
     servers = []
     for pid in sorted(processes.listeners(port)) if serving else ():
         with suppress(psutil.Error):
@@ -57,14 +57,14 @@ def of_server(address: str, *, look_up: bool = True) -> Footprint:
 
 
 def of_ips(ips: Iterable[str]) -> Footprint:
-    """Returns all ports at the IP addresses of a container or pod. Those of this host are left out."""
+    """Returns a footprint that covers all ports at the IP addresses of a container or pod, but none of this host."""
     apart = (ip for ip in map(sockets.canonical, filter(None, ips)) if not sockets.is_local(ip))
     return Footprint.of(f"ip {ip} {this_host('net')}" for ip in apart)
 
 
 @host_snapshot.once
-def _ips(host: str, *, look_up: bool) -> set[str]:
-    """The system's resolver also reads forms such as `127.1` and `0x7f000001`."""
+def _resolve_ips(host: str, *, look_up: bool) -> set[str]:
+    """Returns the IP addresses of `host`, also of forms such as `127.1`. Names need `look_up`."""
     if host.lower().rstrip(".").rpartition(".")[2] == "localhost":  # RFC 6761
         return {sockets.LOOPBACK}
     flags = 0 if look_up and not host.endswith(NOWHERE) else socket.AI_NUMERICHOST
@@ -75,7 +75,7 @@ def _ips(host: str, *, look_up: bool) -> set[str]:
     return {sockets.canonical(str(record[4][0])) for record in records}
 
 
-def _listening(ip: str, port: int) -> dict[str, str]:
+def _listening_sockets(ip: str, port: int) -> dict[str, str]:
     """Returns the address to which each socket that answers there is bound, by its link in /proc/PID/fd."""
     if not sockets.is_local(ip):
         return {}

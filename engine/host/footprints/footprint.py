@@ -33,6 +33,7 @@ class Footprint:
         return Footprint(self.own | other.own, self.near | other.near)
 
     def overlaps(self, other: "Footprint") -> bool:
+        """Returns whether one node is the other, contains it or is part of it."""
         return bool(self.own & other.own or self.own & other.near or self.near & other.own)
 
     def as_near(self) -> "Footprint":

@@ -28,7 +28,9 @@ def of_containers(ids: Iterable[str]) -> Footprint:
 
 
 def of_processes(pids: Iterable[int]) -> Footprint:
-    """Leaves out what the host or chaosboard needs: no service owns pid 1 or the link proxy."""
+    """Returns the footprint of the processes and their descendants. It leaves out what the host or chaosboard needs, such
+    as pid 1.
+    """
     found = Footprint()
     for pid in pids:
         with suppress(Unreachable):  # it has just ended

@@ -53,7 +53,7 @@ def bound_to(endpoint: str) -> tuple[str, int]:
 
 def served_by(pids: list[int]) -> Iterator[str]:
     """Yields the names of the TCP sockets on which these processes listen."""
-    is_apart, ips = networks.elsewhere(pids[0]), list(_host_ips())
+    is_apart, ips = networks.is_in_other_network(pids[0]), list(_host_ips())
     if is_apart:
         ips = []
         with suppress(EngineError):  # only root may enter another network

@@ -58,7 +58,9 @@ class Forked:
 
 
 class Client:
-    """The forks are children of this process, each in a session of its own: none depends on the server or on another."""
+    """Starts a fork server and asks it for forks. Each is a child of this process in a session of its own, and depends on
+    neither the server nor another fork.
+    """
 
     def __init__(self) -> None:
         self._running: tuple[subprocess.Popen[bytes], socket.socket] | None = None
@@ -96,7 +98,7 @@ class Client:
             return None
         _process, connection = self._running
         pid = None
-        with _adopting():
+        with _adopt_orphans():
             try:
                 request = json.dumps({"argv": argv, "part": part, "numbers": list(files)}).encode()
                 socket.send_fds(connection, [request], list(files.values()))
@@ -125,8 +127,8 @@ def _receive(connection: socket.socket, timeout: float) -> bytes:
 
 
 @contextmanager
-def _adopting() -> Iterator[None]:
-    """Makes this process the parent of orphans among its descendants. Not for longer: restarted nodes are such too."""
+def _adopt_orphans() -> Iterator[None]:
+    """Makes this process the parent of its orphaned descendants, but only in this block: restarted nodes are orphans too."""
     prctl = ctypes.CDLL(None).prctl
     prctl(PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1))
     try:

@@ -11,7 +11,7 @@ FIELDS = slice(45, 49)  # of /proc/PID/stat after the name: arg_start, arg_end, 
 
 
 def change(argv: Sequence[str], part: str) -> None:
-    """Raises OSError where the kernel does not show the new label.
+    """Changes the command line and the part that /proc shows for this process. Raises OSError if that has no effect.
 
     The kernel reads both from the memory in which the process got them, which `os.environ` does not change.
     """

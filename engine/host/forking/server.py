@@ -26,9 +26,11 @@ class _Program(NamedTuple):
 
 
 def main(name: str, load: Callable[[], None], idle_timeout: float | None = None) -> None:
-    """`load` imports the modules. It must start no thread, and open no file or shared memory."""
+    """Imports the modules with `load`, and then forks on request. `load` must start no thread, and open no file or shared
+    memory.
+    """
     label.change(sys.orig_argv[:-1], name)
-    with garbage.paused():
+    with garbage.pause_collector():
         load()
         # A fork copies each page that it writes to: by a search for garbage, or by filling the gaps that one left.
         gc.freeze()
@@ -39,12 +41,12 @@ def main(name: str, load: Callable[[], None], idle_timeout: float | None = None)
         parent.settimeout(idle_timeout)
         program = _serve(parent)
     if program:
-        _renumber(program.files)
-        _run(program.argv)
+        _renumber_descriptors(program.files)
+        _run_module(program.argv)
 
 
 def _serve(parent: socket.socket) -> _Program | None:
-    """Returns the program in its new process, and None in the server when its work is over."""
+    """Forks for each request. Returns the program to run in the new process, and None in the server at its end."""
     parent.send(READY)
     while True:
         try:
@@ -65,7 +67,9 @@ def _serve(parent: socket.socket) -> _Program | None:
 
 
 def _detach(parent: socket.socket, argv: list[str], part: str) -> None:
-    """Returns in a child of this process. This one sends the child's pid and ends, so that the parent adopts it."""
+    """Forks again, and returns only in the child. This process sends the child's pid and exits, so that the client adopts
+    the child.
+    """
     try:
         label.change(argv, part)
         if child := os.fork():
@@ -77,8 +81,10 @@ def _detach(parent: socket.socket, argv: list[str], part: str) -> None:
     os.setsid()
 
 
-def _renumber(files: dict[int, int]) -> None:
-    """Moves all descriptors out of the way first, since one may have the number that another needs."""
+def _renumber_descriptors(files: dict[int, int]) -> None:
+    """Gives each received descriptor its expected number. All move away first, since one may have the number that another
+    needs.
+    """
     above = max([*files, *files.values()]) + 1
     moved = {number: fcntl.fcntl(file, fcntl.F_DUPFD, above) for number, file in files.items()}
     for file in files.values():
@@ -88,7 +94,7 @@ def _renumber(files: dict[int, int]) -> None:
         os.close(file)
 
 
-def _run(argv: list[str]) -> None:
+def _run_module(argv: list[str]) -> None:
     """Does what Python does for `python … -m MODULE …`."""
     sys.orig_argv = argv
     sys.argv = argv[argv.index("-m") + 1 :]

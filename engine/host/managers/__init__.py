@@ -16,11 +16,11 @@ def find(pid: int, port: int | None = None) -> Manager | None:
 
 
 def dump(manager: Manager | None) -> Json:
-    """What `of` reads from `captured["manager"]`."""
+    """Returns the manager as an undo record stores it under `captured["manager"]`."""
     return {kind: asdict(manager) for kind, cls in KINDS.items() if manager and isinstance(manager, cls)}
 
 
-def of(captured: Captured) -> Manager | None:
+def from_captured(captured: Captured) -> Manager | None:
     """The manager of a captured process."""
     if "manager" not in captured:  # captured by a version that knew no managers
         return failover.of_launch(captured["how"]) if captured.get("how") else None

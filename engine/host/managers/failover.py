@@ -50,7 +50,9 @@ class Failover(Manager):
         return f"{self.name} would start the server while its files are changed. Choose another fault."
 
     def why_not_keep_down(self) -> str:
-        """pg_autoctl waits forever for a server that is killed as it starts. One that is held goes on as a primary."""
+        """Returns why `keep_down` is refused: pg_autoctl waits forever for a server that is killed as it starts, and a
+        held one goes on as a primary.
+        """
         return (
             f"If a server managed by {self.name} is kept down, it could come back as a second primary. "
             "Leave out keep_down."
@@ -98,16 +100,16 @@ def find(pid: int) -> Failover | None:
         if managing := [parent for parent in process.parents() if parent.name() in server.parents]:
             name = server.parents[managing[-1].name()]
             return Failover(name, str(data), identity(managing[-1].pid), replicates)
-        return _of_orphan(data, process.cmdline(), replicates)
+        return _manager_of_orphan(data, process.cmdline(), replicates)
     except psutil.Error:
         raise Unreachable(f"The server of {data} has just ended.", "Try again.") from None
 
 
 def of_launch(launch: Launch) -> Failover | None:
-    """As `find`, for a server that has ended: it worked in its data directory."""
+    """Returns the manager of a server that has ended, found by its command and working directory, or None."""
     program = Path(launch.get("program") or launch["argv"][0]).name
     server = local_servers.of_program(program, Path(launch["cwd"]))
-    return _of_orphan(server.data, launch["argv"], True) if server else None
+    return _manager_of_orphan(server.data, launch["argv"], True) if server else None
 
 
 def list_parents() -> list[str]:
@@ -118,9 +120,9 @@ def list_parents() -> list[str]:
 def starters() -> dict[str, type[Failover]]:
     """Returns the subclasses of `engine.managers`, by the name that undo records have for each."""
     servers = local_servers.list_types(only_built_in=True)
-    listings = filter(None, (kinds.of(cls.kind)._starters for cls in servers))
+    listings = filter(None, (kinds.facts_of(cls.kind)._starters for cls in servers))
     return {name: cls for listing in listings for name, cls in pkgutil.resolve_name(listing)().items()}
 
 
-def _of_orphan(data: Path, argv: Sequence[str], replicates: bool) -> Failover | None:
+def _manager_of_orphan(data: Path, argv: Sequence[str], replicates: bool) -> Failover | None:
     return next(filter(None, (cls.of_server(data, argv, replicates) for cls in starters().values())), None)

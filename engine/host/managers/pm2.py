@@ -38,31 +38,33 @@ class Pm2(Manager):
     shared_port: int = 0  # where the daemon listens for all instances
 
     def family(self, pid: int) -> list[Identity]:
-        others = [] if self.wrapped else [other for other in self._instances() if other not in (0, pid)]
+        others = [] if self.wrapped else [other for other in self._instance_pids() if other not in (0, pid)]
         return [process for root in (pid, *others) for process in processes.tree(root)]
 
     def listeners(self) -> set[int]:
         return {self.daemon["pid"]}
 
     def why_not_start(self) -> str:
-        return f"The pm2 daemon of {self.app} has exited. Run `pm2 resurrect`." if not self._daemon() else ""
+        return (
+            f"The pm2 daemon of {self.app} has exited. Run `pm2 resurrect`." if not self._daemon_pid() else ""
+        )
 
-    def _daemon(self) -> int:
-        """Its pid, also after pm2 itself was restarted; 0 where none runs."""
+    def _daemon_pid(self) -> int:
+        """Returns the pid of the pm2 daemon, also after it was restarted, or 0 if none runs."""
         if status(self.daemon) != "gone":
             return self.daemon["pid"]
         pid = _pid_in(Path(self.socket).with_name("pm2.pid"))
         return pid if pid and pm2_daemon.socket_of(pid) == self.socket else 0
 
-    def _instances(self) -> list[int]:
+    def _instance_pids(self) -> list[int]:
         """The pid of each instance, or 0. The daemon is not asked: that takes longer than an app needs to listen."""
-        children = processes.children(daemon) if (daemon := self._daemon()) else []
+        children = processes.children(daemon) if (daemon := self._daemon_pid()) else []
         by_id = {_id_of(child): child for child in children}
         written = [pid if (pid := _pid_in(Path(file))) in children else 0 for file in self.pid_files]
         return [by_id.get(id) or pid for id, pid in zip(self.ids, written, strict=True)]
 
     def current(self, captured: Captured) -> int:
-        instances = self._instances()
+        instances = self._instance_pids()
         if not all(instances):
             return 0
         if not self.wrapped:
@@ -73,14 +75,14 @@ class Pm2(Manager):
 
     def why_not_ready(self, pid: int) -> str:
         with contextlib.suppress(Unreachable):
-            states = [status(identity(instance)) for instance in self._instances()]
+            states = [status(identity(instance)) for instance in self._instance_pids()]
             if not {"gone", psutil.STATUS_TRACING_STOP} & set(states):
                 return ""
         return "not all of its instances do"
 
     def is_loading(self) -> bool:
-        """An instance writes its pid file before it loads the app. The daemon listens once the first app asks it to."""
-        if [_pid_in(Path(file)) for file in self.pid_files] != self._instances():
+        """Returns whether an instance has no pid file yet, or the daemon doesn't listen on the shared port yet."""
+        if [_pid_in(Path(file)) for file in self.pid_files] != self._instance_pids():
             return True
         return bool(self.shared_port) and not processes.listeners(self.shared_port)
 
@@ -94,7 +96,9 @@ class Pm2(Manager):
         return True
 
     def start(self, captured: Captured) -> bool:
-        """A wrapper that outlives the node, and does not start it again, is restarted."""
+        """Asks pm2 to start the app's stopped instances, and returns whether it asked. A wrapper that outlives the node
+        without starting it again is restarted.
+        """
         end = time.monotonic() + successors.PARENT_TIMEOUT
         while not self.current(captured):
             apps = self._apps()
@@ -124,11 +128,11 @@ class Pm2(Manager):
         place = captured["place"]
         old = {process["pid"] for process in (*captured["family"], *place["ancestors"])}
 
-        def started() -> list[int]:
-            new = [pid for pid in self._instances() if pid and pid not in old]
+        def find_new_pids() -> list[int]:
+            new = [pid for pid in self._instance_pids() if pid and pid not in old]
             return new or ([pid] if self.wrapped and (pid := successors.newest_child(place)) else [])
 
-        holding.hold_all(place, started, alive)
+        holding.hold_all(place, find_new_pids, alive)
 
 
 def find(pid: int, port: int | None) -> Pm2 | None:
@@ -138,7 +142,7 @@ def find(pid: int, port: int | None) -> Pm2 | None:
         if path := pm2_daemon.socket_of(parent):
             apps = pm2_daemon.apps(path)
             own = next((app for app in apps if app.pid == root), None)
-            if own is None or not _only_wrap(line[1 : line.index(parent)]):
+            if own is None or not _are_mere_wrappers(line[1 : line.index(parent)]):
                 return None
             shared = port if port and own.clustered and parent in processes.listeners(port) else 0
             chosen = [app for app in apps if app.name == own.name and app.pid] if shared else [own]
@@ -147,7 +151,7 @@ def find(pid: int, port: int | None) -> Pm2 | None:
     return None
 
 
-def _only_wrap(wrappers: list[int]) -> bool:
+def _are_mere_wrappers(wrappers: list[int]) -> bool:
     """Whether processes do nothing but run one command, so that pm2 restarts nothing else along with it."""
     serves = bool(wrappers) and bool(ports.held_by(wrappers, ports.sockets("self", ports.TCP)))
     return not serves and all(
@@ -156,7 +160,8 @@ def _only_wrap(wrappers: list[int]) -> bool:
 
 
 def instance_at(daemon: int, port: int, host: str = "") -> int:
-    """In cluster mode the daemon listens for its apps: the first instance behind its port. 0 for other processes.
+    """Returns the pid of the first instance behind a port on which pm2 listens in cluster mode, or 0 if `daemon` is no
+    such pm2.
 
     `host` tells apart apps that have the same port.
     """
@@ -170,7 +175,9 @@ def instance_at(daemon: int, port: int, host: str = "") -> int:
 
 @lru_cache(maxsize=64)
 def _app_at(daemon: int, host: str, port: int, apps: tuple[App, ...]) -> str:
-    """The app that is handed a connection to the port: pm2 does not say which app has which port."""
+    """Connects to the port, and returns the name of the app that gets the connection. pm2 doesn't say which app has which
+    port.
+    """
     with contextlib.suppress(OSError, psutil.Error, StopIteration):
         sockets = psutil.Process(daemon).net_connections("tcp")
         bound = [s.laddr[0] for s in sockets if s.status == psutil.CONN_LISTEN and s.laddr[1:] == (port,)]

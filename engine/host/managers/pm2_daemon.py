@@ -43,7 +43,7 @@ def socket_of(pid: int) -> str:
 
 @host_snapshot.once
 def apps(path: str) -> list[App]:
-    """All instances, by their ids. Raises EngineError."""
+    """Returns all instances that the daemon at the socket `path` manages, sorted by id. Raises EngineError."""
     rows = [(row, row["pm2_env"]) for row in call(path, "getMonitorData", {})]
     listed = [
         App(
@@ -62,7 +62,7 @@ def apps(path: str) -> list[App]:
 
 
 def call(path: str, method: str, argument: object) -> Any:
-    """The result of a method of the daemon. Raises Unreachable, or EngineError with pm2's own words."""
+    """Calls a method of the pm2 daemon and returns its result. Raises Unreachable, or EngineError with pm2's message."""
     parts = [b"j:" + json.dumps({"type": "call", "method": method, "args": [argument]}).encode(), b"s:1"]
     try:
         with socket.socket(socket.AF_UNIX) as connection:

@@ -15,7 +15,9 @@ FORKED = 0x40  # PF_FORKNOEXEC, among the flags in /proc/PID/stat
 
 
 def callers() -> list[Server]:
-    """Each with the calls of its pool. Containers, the parts of chaosboard and what the host needs are left out."""
+    """Returns the processes that have TCP connections but no listening port, one for each pool of workers. Containers,
+    chaosboard's parts and what the host needs are left out.
+    """
     peers, holders = _peers("self"), processes.listeners_by_port()
     listeners = {pid for pids in holders.values() for pid in pids}
     found: dict[int, Server] = {}
@@ -41,7 +43,7 @@ def calls_of(pids: Iterable[int], namespace_of: int) -> list[str]:
 
 
 def opened_by(pid: int) -> list[str]:
-    """As `calls_of`, for one process, and without the connections that it has accepted."""
+    """Returns the addresses to which `pid` has opened connections, without those that it accepted."""
     return ports.held_by([pid], _peers(pid, but=ports.held_by([pid], ports.sockets(pid, ports.TCP))))
 
 

@@ -36,12 +36,12 @@ def servers() -> list[Server]:
         connections = psutil.net_connections("tcp")
     except psutil.AccessDenied:  # not on Linux
         return []
-    holders, elders = processes.listeners_by_port(), cache(_elders)
+    holders, elders = processes.listeners_by_port(), cache(_ancestors)
     listening = [(c.laddr, c.pid or 0) for c in connections if c.laddr and c.status == psutil.CONN_LISTEN]
     known: dict[int, Server] = {}
     hidden = []
     for local, holder in listening:
-        address, family = reached(local.ip, local.port), holders.get(local.port, set())
+        address, family = reachable_address(local.ip, local.port), holders.get(local.port, set())
         inherited = (elder for elder in reversed(elders(holder)) if elder in family)  # as by workers
         pid = next(inherited, holder)
         server = known.setdefault(pid, of_process(pid)) if pid else of_process(0)
@@ -53,13 +53,13 @@ def servers() -> list[Server]:
     return [*(server for pid, server in known.items() if not is_protected(pid, holders)), *hidden]
 
 
-def reached(host: str, port: int) -> str:
+def reachable_address(host: str, port: int) -> str:
     """The address under which this host reaches a socket that listens on `host`."""
     host = EVERYWHERE.get(host, host).removeprefix("::ffff:")
     return join_address(host, port)
 
 
-def _elders(pid: int) -> list[int]:
+def _ancestors(pid: int) -> list[int]:
     """The ancestors of a process, its parent first."""
     elders: list[int] = []
     with suppress(psutil.Error):
@@ -81,23 +81,23 @@ def of_process(pid: int) -> Server:
 
 
 def addresses(pids: Iterable[int]) -> list[str]:
-    """Under which addresses this host reaches the TCP ports of these processes, the lowest port first."""
+    """Returns the addresses at which this host reaches the TCP ports of the processes, lowest port first."""
     held = {
-        address_owners.decoded(endpoint)
+        address_owners.decode_endpoint(endpoint)
         for endpoint in ports.held_by(pids, ports.endpoints("self", ports.TCP))
     }
-    return [reached(host, port) for port, host in sorted(held)]
+    return [reachable_address(host, port) for port, host in sorted(held)]
 
 
 def address_of(endpoint: str) -> str:
-    """`127.0.0.1:8080` for `tcp 0100007F:1F90`."""
-    port, host = address_owners.decoded(endpoint)
-    return reached(host, port)
+    """Converts an endpoint of /proc/net, such as `tcp 0100007F:1F90`, to `127.0.0.1:8080`."""
+    port, host = address_owners.decode_endpoint(endpoint)
+    return reachable_address(host, port)
 
 
 def addresses_at(port: int, pids: list[int], devices: list[str]) -> list[str]:
     """The addresses at which the processes listen on `port`. `devices` are the addresses of their network."""
-    endpoints = map(address_owners.decoded, ports.held_by(pids, ports.endpoints(pids[0], ports.TCP)))
+    endpoints = map(address_owners.decode_endpoint, ports.held_by(pids, ports.endpoints(pids[0], ports.TCP)))
     hosts = {host.removeprefix("::ffff:") for own, host in endpoints if own == port}
     if hosts & EVERYWHERE.keys():  # a socket on :: takes IPv4 too
         hosts |= {host for host in ("127.0.0.1", "::1", *devices) if "::" in hosts or ":" not in host}
@@ -122,4 +122,4 @@ def _add_calls(
         if connection.raddr and connection.pid and connection.laddr.port not in ports:
             family = (connection.pid, *elders(connection.pid))
             if server := next((known[pid] for pid in family if pid in known), None):
-                server.calls.add(reached(*connection.raddr))
+                server.calls.add(reachable_address(*connection.raddr))

@@ -47,7 +47,7 @@ def attributes(data: bytes) -> dict[int, bytes]:
 
 
 def ask(kernel: socket.socket, request: bytes) -> list[bytes]:
-    """The bodies of the answers to a request with the flag DUMP or ACK. Raises OSError where the kernel refuses."""
+    """Sends a request with the flag DUMP or ACK, and returns the bodies of the answers. Raises OSError if refused."""
     kernel.send(request)
     bodies: list[bytes] = []
     while True:

@@ -32,7 +32,7 @@ _SO_NETNS_COOKIE = 71  # from Linux 5.14 on
 REMEDY = "Run chaosboard as root, or inside the user namespace of the node."
 
 
-def number(pid: int | str = "self") -> int:
+def namespace_inode(pid: int | str = "self") -> int:
     """The inode of the network namespace of `pid`. Raises Unreachable."""
     try:
         return os.stat(f"/proc/{pid}/ns/net").st_ino
@@ -40,15 +40,15 @@ def number(pid: int | str = "self") -> int:
         raise Unreachable(f"The network of pid {pid} can't be accessed: {error.strerror}.") from None
 
 
-def elsewhere(pid: int) -> bool:
+def is_in_other_network(pid: int) -> bool:
     """Whether `pid` is known to be in another network namespace than this process."""
     with contextlib.suppress(Unreachable):
-        return number(pid) != number()
+        return namespace_inode(pid) != namespace_inode()
     return False
 
 
 def path(namespace: int, but: Iterable[int] = ()) -> str:
-    """A file by which the namespace with this inode can be entered, not one of the processes `but`.
+    """Returns a file by which the namespace with this inode can be entered, or "" if only the processes `but` keep it.
 
     "" where nothing else keeps the namespace.
     """
@@ -64,7 +64,7 @@ def path(namespace: int, but: Iterable[int] = ()) -> str:
     return ""
 
 
-def every() -> dict[int, str]:
+def all_namespaces() -> dict[int, str]:
     """A path to each network namespace that has a process, by inode."""
     networks: dict[int, str] = {}
     for pid in psutil.pids():
@@ -74,16 +74,16 @@ def every() -> dict[int, str]:
     return networks
 
 
-def home(pid: int | str) -> int:
-    """As `number`; 0 where it cannot be seen, as on a system without namespaces."""
+def inode_or_zero(pid: int | str) -> int:
+    """Returns the inode of the network namespace of `pid`, or 0 if it can't be seen."""
     with contextlib.suppress(Unreachable):
-        return number(pid)
+        return namespace_inode(pid)
     return 0
 
 
-def refuse_lonely(namespace: int, family: list[int]) -> None:
+def refuse_last_in_namespace(namespace: int, family: list[int]) -> None:
     """Raises Refused where only the processes `family` keep a network namespace."""
-    if namespace not in (0, home("self")) and not path(namespace, family):
+    if namespace not in (0, inode_or_zero("self")) and not path(namespace, family):
         raise Refused(
             f"Stopping pid {family[0]} would delete its network namespace, so the process "
             "could not be restarted there.",
@@ -103,9 +103,11 @@ def read_cookie(place: str) -> int:
     return 0
 
 
-def way_back(namespace: int, cookie: int = 0) -> str:
-    """A file by which a network is entered, "" for that of this process. Raises Unreachable where it is gone."""
-    if namespace in (0, home("self")):
+def path_for_restart(namespace: int, cookie: int = 0) -> str:
+    """Returns the file by which a restarted process enters its network again, or "" for this process's network. Raises
+    Unreachable if it is gone.
+    """
+    if namespace in (0, inode_or_zero("self")):
         return ""
     place = path(namespace)
     if not place or (cookie and read_cookie(place) not in (0, cookie)):
@@ -117,7 +119,7 @@ def way_back(namespace: int, cookie: int = 0) -> str:
 
 
 def inside(place: str, work: Callable[[], T]) -> T:
-    """The result of `work`, done in the network namespace at `place` by a thread of its own.
+    """Runs `work` in a new thread in the network namespace at `place`, and returns its result.
 
     Raises Refused where the namespace cannot be entered, and whatever `work` raises.
     """
@@ -139,7 +141,7 @@ def why_not_change() -> str:
 
 
 def refusal() -> Refused | None:
-    """What this host lacks for rules in the kernel, with the one remedy; None for nothing."""
+    """Returns why this host can't make firewall rules, with the remedy, or None if it can."""
     if missing := _missing_rights():
         return missing
     if nft.why_not_available():
@@ -153,7 +155,7 @@ def _missing_rights() -> Refused | None:
         return Refused("This fault needs Linux.", "Put chaosboard's link proxy in front of the node instead.")
     if remedy := container_flags.remedy(container_flags.NETWORK):
         return Refused("Network faults need more privileges.", remedy)
-    if kernel_attributes.holds(_NET_ADMIN):
+    if kernel_attributes.has_capability(_NET_ADMIN):
         return None
     if os.geteuid() == 0:
         return Refused("Network faults need more privileges.", "Give chaosboard the capability NET_ADMIN.")
@@ -165,11 +167,11 @@ def _missing_rights() -> Refused | None:
 def addresses(place: str) -> list[str]:
     """The addresses of the devices in a namespace, without loopback ones."""
 
-    def look() -> list[str]:
+    def list_addresses() -> list[str]:
         texts = [a.address.partition("%")[0] for group in psutil.net_if_addrs().values() for a in group]
-        return sorted({text for text in texts if _is_address(text) and not _loopback(text)})
+        return sorted({text for text in texts if _is_address(text) and not _is_loopback(text)})
 
-    return inside(place, look)
+    return inside(place, list_addresses)
 
 
 def _is_address(text: str) -> bool:
@@ -178,33 +180,33 @@ def _is_address(text: str) -> bool:
     return False
 
 
-def _loopback(text: str) -> bool:
+def _is_loopback(text: str) -> bool:
     return ipaddress.ip_address(text).is_loopback
 
 
-def listening(pids: Iterable[int], namespace_of: int) -> list[int]:
+def listening_ports(pids: Iterable[int], namespace_of: int) -> list[int]:
     """The TCP ports on which `pids` listen in the network namespace of the process `namespace_of`."""
     return ports.held_by(pids, ports.sockets(namespace_of, ports.TCP))
 
 
-def bound(pids: Iterable[int], namespace_of: int) -> list[int]:
-    """As `listening`, and the UDP ports that take datagrams from any sender."""
+def bound_ports(pids: Iterable[int], namespace_of: int) -> list[int]:
+    """Returns the TCP ports on which `pids` listen, and their UDP ports that take datagrams from any sender."""
     return ports.held_by(pids, ports.sockets(namespace_of, ports.TCP | ports.UDP))
 
 
-def lifelines(pid: int) -> list[int]:
+def lifeline_ports(pid: int) -> list[int]:
     """The ports in the namespace of `pid` that keep this host and chaosboard reachable: they are never blocked."""
-    namespace, pids = number(pid), []
+    namespace, pids = namespace_inode(pid), []
     for process, name in processes.each_with("name"):
         with contextlib.suppress(OSError, psutil.Error, EngineError):
-            if number(process.pid) != namespace:
+            if namespace_inode(process.pid) != namespace:
                 continue
             if name in processes.HOST_LIFELINES or PART in process.environ():
                 pids.append(process.pid)
     for _, host, port in processes.own_services():
         if processes.is_local(host):
             pids += processes.listeners(port)
-    return listening(pids, pid)
+    return listening_ports(pids, pid)
 
 
 def own_endpoints() -> list[tuple[str, int]]:
@@ -244,7 +246,7 @@ def is_forwarded(place: str, reached_at: Iterable[str]) -> bool:
 
     Rootless Podman and Docker forward a port of the host's loopback address that way.
     """
-    if not any(map(_loopback, reached_at)):
+    if not any(map(_is_loopback, reached_at)):
         return False
     with (
         contextlib.suppress(OSError),
@@ -255,11 +257,11 @@ def is_forwarded(place: str, reached_at: Iterable[str]) -> bool:
     return False
 
 
-def is_hosts(namespace: int) -> bool:
+def is_host_namespace(namespace: int) -> bool:
     """Whether a namespace is that of this process or of the host's first process, which others share."""
     if CONTAINER in os.environ:  # both are in the pod
         return False
     with contextlib.suppress(Unreachable):
-        if number(1) == namespace:
+        if namespace_inode(1) == namespace:
             return True
-    return number() == namespace
+    return namespace_inode() == namespace

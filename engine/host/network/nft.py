@@ -68,6 +68,7 @@ class Session:
         self._library.nft_ctx_buffer_error(self._context)
 
     def order(self, text: str) -> str:
+        """Runs a command of nftables and returns its output. Raises EngineError."""
         library, context = self._library, self._context
         with _ONE_AT_A_TIME:
             failed = library.nft_run_cmd_from_buffer(context, text.encode())
@@ -81,7 +82,7 @@ class Session:
 
 
 def order(text: str) -> str:
-    """Runs a command in the network namespace of this thread, all or nothing; its output. Raises EngineError."""
+    """Runs an nftables command atomically in this thread's network namespace, and returns its output. Raises EngineError."""
     with contextlib.closing(Session()) as session:
         return session.order(text)
 
@@ -98,15 +99,15 @@ class OwnTable:
         self._session = Session()
         try:
             try:
-                self._session.order(_table("inet", mark, f" flags owner\n{body}"))
+                self._session.order(_table_definition("inet", mark, f" flags owner\n{body}"))
             except EngineError:
-                self._session.order(_table("inet", mark, body))
+                self._session.order(_table_definition("inet", mark, body))
         except EngineError:
             self._session.close()
             raise
 
     def renew(self, seconds: float) -> None:
-        self._session.order(renewal(self._mark, seconds))
+        self._session.order(renewal_command(self._mark, seconds))
 
     def close(self) -> None:
         with contextlib.suppress(EngineError), contextlib.closing(self._session):
@@ -117,7 +118,7 @@ def table_of(mark: str) -> str:
     return f"{_OURS}_{mark}"
 
 
-def comment(mark: str) -> str:
+def table_comment(mark: str) -> str:
     return f"{_OURS} {mark} {state.state_id(state.root())}"
 
 
@@ -137,7 +138,9 @@ def read(mark: str) -> list[str]:
 
 
 def marks() -> dict[str, str | None]:
-    """The marks that tables of this namespace are named after, each with its `owner`. Raises EngineError."""
+    """Returns the marks of this namespace's tables, each with the id of its state directory, or None for a foreign table.
+    Raises EngineError.
+    """
     try:
         tables = nft_tables.tables()
     except OSError as error:
@@ -148,7 +151,7 @@ def marks() -> dict[str, str | None]:
 
 def redirects() -> list[tuple[str, int, int]]:
     """(mark, port, port of the link proxy) of each redirection by chaosboard in the network namespace of this thread."""
-    unreadable = _unreadable()
+    unreadable = _unreadable_tables()
     readable = (mark for mark in marks() if table_of(mark) not in unreadable)
     rules = ((mark, re.search(r"dport (\d+) redirect to :(\d+)", "".join(read(mark)))) for mark in readable)
     return [(mark, int(rule[1]), int(rule[2])) for mark, rule in rules if rule]
@@ -159,7 +162,7 @@ def is_live(table: str) -> bool:
     return bool(re.search(r"set live \{[^}]*elements = \{", table))
 
 
-def counted(table: str) -> int:
+def packet_count(table: str) -> int:
     """The packets that the counters of a table have seen."""
     return sum(map(int, re.findall(r"\bcounter packets (\d+)", table)))
 
@@ -188,43 +191,43 @@ def make(mark: str, bodies: dict[str, str]) -> None:
     refuse_foreign(mark)
     name = table_of(mark)
     anew = "".join(f"delete table {_family(table)} {name}\n" for table in read(mark))
-    order(anew + "".join(_table(family, mark, body) for family, body in bodies.items()))
+    order(anew + "".join(_table_definition(family, mark, body) for family, body in bodies.items()))
 
 
-def _table(family: str, mark: str, body: str) -> str:
-    return f'table {family} {table_of(mark)} {{\n comment "{comment(mark)}"\n{body}\n}}\n'
+def _table_definition(family: str, mark: str, body: str) -> str:
+    return f'table {family} {table_of(mark)} {{\n comment "{table_comment(mark)}"\n{body}\n}}\n'
 
 
 def lease(seconds: float) -> str:
     """The line of a table by which the kernel itself ends the rules with LEASED."""
-    return f" set live {{ type mark; flags timeout; elements = {_expiring(seconds)} }}"
+    return f" set live {{ type mark; flags timeout; elements = {_element_with_timeout(seconds)} }}"
 
 
 def renew(mark: str, seconds: float) -> None:
-    """Raises EngineError where the table is gone."""
-    order(renewal(mark, seconds))
+    """Extends the lease of the table of `mark` to `seconds` from now. Raises EngineError if the table is gone."""
+    order(renewal_command(mark, seconds))
 
 
-def renewal(mark: str, seconds: float) -> str:
+def renewal_command(mark: str, seconds: float) -> str:
     live = f"inet {table_of(mark)} live"
-    return f"flush set {live}\nadd element {live} {_expiring(seconds)}"
+    return f"flush set {live}\nadd element {live} {_element_with_timeout(seconds)}"
 
 
-def _expiring(seconds: float) -> str:
+def _element_with_timeout(seconds: float) -> str:
     whole, milliseconds = divmod(max(1, round(seconds * 1000)), 1000)
     return f"{{ 0 timeout {whole}s{milliseconds}ms }}"
 
 
 def refuse_unreadable() -> None:
     """Raises Refused where libnftables would crash on a set in the namespace of this thread; see `nft_tables`."""
-    if names := _unreadable():
+    if names := _unreadable_tables():
         raise Refused(
             f"libnftables of this host can't read the rules that a newer nftables wrote: {', '.join(sorted(names))}.",
             "Upgrade libnftables to version 1.1, or use the link proxy.",
         )
 
 
-def _unreadable() -> frozenset[str]:
+def _unreadable_tables() -> frozenset[str]:
     """The tables of others that have sets, if libnftables crashes on one of them."""
     with contextlib.suppress(OSError, EngineError):
         with_sets = nft_tables.with_sets()  # first, since other faults make and delete their tables meanwhile
@@ -234,14 +237,15 @@ def _unreadable() -> frozenset[str]:
             for table in nft_tables.tables()
             if table.name in with_sets and _owner(table.comment, table.name.removeprefix(f"{_OURS}_")) != ours
         )
-        if others and _crashes(os.stat("/proc/thread-self/ns/net").st_ino, others):
+        if others and _does_library_crash(os.stat("/proc/thread-self/ns/net").st_ino, others):
             return others
     return frozenset()
 
 
 @functools.lru_cache(maxsize=256)
-def _crashes(namespace: int, tables: frozenset[str]) -> bool:
-    """Tries it in a process of its own, once for each namespace and its tables.
+def _does_library_crash(namespace: int, tables: frozenset[str]) -> bool:
+    """Returns whether libnftables crashes on these tables. A child process tries it once for each namespace and its
+    tables.
 
     libnftables reads all rules again after any change, so it never ends while many faults renew their leases.
     """

@@ -20,7 +20,7 @@ _HEAD = struct.Struct("!BBH")  # family, version, subsystem
 
 
 class Table(NamedTuple):
-    """`family` is "" for one that chaosboard does not use."""
+    """A table of nftables. `family` is "" for one that chaosboard does not use."""
 
     family: str
     name: str
@@ -28,7 +28,7 @@ class Table(NamedTuple):
 
 
 def tables() -> list[Table]:
-    """Raises OSError."""
+    """Returns all tables in this thread's network namespace. Raises OSError."""
     names = {number: family for family, number in FAMILIES.items()}
     return [
         Table(names.get(family, ""), _text(values[_NAME]), _text(values.get(_USER_DATA, b"")[2:]))
@@ -42,7 +42,7 @@ def with_sets() -> set[str]:
 
 
 def delete(family: str, name: str) -> None:
-    """Idempotent. Raises OSError."""
+    """Deletes a table if it exists. Raises OSError."""
     batch = _HEAD.pack(socket.AF_UNSPEC, 0, _NFTABLES)
     table = _HEAD.pack(FAMILIES[family], 0, 0) + netlink.attribute(_NAME, name.encode() + b"\0")
     request = (
@@ -59,6 +59,7 @@ def delete(family: str, name: str) -> None:
 
 
 def _dump(kind: int) -> list[tuple[int, dict[int, bytes]]]:
+    """Asks the kernel for all tables or all sets, and returns the family and the attributes of each."""
     with netlink.connect(_NETFILTER) as kernel:
         bodies = netlink.ask(kernel, netlink.message(kind, netlink.DUMP, _HEAD.pack(socket.AF_UNSPEC, 0, 0)))
     return [(body[0], netlink.attributes(body[_HEAD.size :])) for body in bodies]

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from engine.host.network import netlink, packet_queue
 from engine.host.network.netlink import ACK, attribute, message
-from engine.host.network.packet_queue import MAX_TRIES, OUTPUT, about
+from engine.host.network.packet_queue import MAX_TRIES, OUTPUT, netfilter_header
 
 # From linux/netfilter/nfnetlink_log.h
 _PACKET, _CONFIG = 0x400, 0x401
@@ -22,10 +22,10 @@ class Log:
     """A free group in the network namespace of this thread, for rules with `log group NUMBER`. Raises OSError."""
 
     def __init__(self) -> None:
-        self.socket, self.number = packet_queue.listen(self._bind)
+        self.socket, self.number = packet_queue.listen(self._bind_free_group)
 
     @staticmethod
-    def _bind(kernel: socket.socket) -> int:
+    def _bind_free_group(kernel: socket.socket) -> int:
         config = (
             attribute(_COMMAND, bytes([_BIND]))
             + attribute(_MODE, struct.pack("!IBx", 0xFFFF, _COPY_PACKET))
@@ -33,12 +33,12 @@ class Log:
         )
         for number in random.sample(range(1000, 1 << 16), MAX_TRIES):
             with contextlib.suppress(PermissionError):  # another process has that group
-                netlink.ask(kernel, message(_CONFIG, ACK, about(0, number) + config))
+                netlink.ask(kernel, message(_CONFIG, ACK, netfilter_header(0, number) + config))
                 return number
         raise OSError(errno.EPERM, "no log group is free")
 
     def receive(self, most: int) -> Iterator[tuple[bool, bytes]]:
         """Up to `most` packets, each with whether this network namespace sends it."""
-        for values in packet_queue.received(self.socket, _PACKET, most):
+        for values in packet_queue.receive_messages(self.socket, _PACKET, most):
             if _PAYLOAD in values:
                 yield values[_PACKET_HEADER][2] == OUTPUT, values[_PAYLOAD]

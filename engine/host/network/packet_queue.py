@@ -48,10 +48,10 @@ class Queue:
     """A free queue in the network namespace of this thread. Raises OSError."""
 
     def __init__(self) -> None:
-        self.socket, self._number = listen(self._bind)
+        self.socket, self._number = listen(self._bind_free_queue)
 
     @staticmethod
-    def _bind(kernel: socket.socket) -> int:
+    def _bind_free_queue(kernel: socket.socket) -> int:
         config = (
             attribute(_COMMAND, struct.pack("!BxH", _BIND, 0))
             + attribute(_PARAMS, struct.pack("!IB", 0xFFFF, _COPY_PACKET))
@@ -59,7 +59,7 @@ class Queue:
         )
         for number in random.sample(range(1000, 1 << 16), MAX_TRIES):
             with contextlib.suppress(PermissionError):  # another process has that queue
-                netlink.ask(kernel, message(_CONFIG, ACK, about(0, number) + config))
+                netlink.ask(kernel, message(_CONFIG, ACK, netfilter_header(0, number) + config))
                 return number
         raise OSError(errno.EPERM, "no packet queue is free")
 
@@ -71,43 +71,47 @@ class Queue:
             self._attach_as_iptables(nft.table_of(mark))
 
     def detach(self, mark: str) -> None:
-        """Packets that are queued already stay. Raises EngineError where the table is gone."""
+        """Stops sending packets to this queue, but keeps those in it. Raises EngineError if the table is gone."""
         nft.order(f"flush chain inet {nft.table_of(mark)} {CHAIN}")
 
     def _attach_as_iptables(self, table: str) -> None:
-        """For a kernel that has only the NFQUEUE target of iptables, which libnftables cannot express."""
+        """Adds the queue's rule by netlink, for a kernel that has only iptables' NFQUEUE target, which libnftables can't
+        express.
+        """
         options = struct.pack("=HHHxx", self._number, 1, 1)  # the queue, how many, bypass
         target = attribute(1, b"NFQUEUE\0") + attribute(2, struct.pack("!I", 3)) + attribute(3, options)
         expression = attribute(1 | NESTED, attribute(1, b"target\0") + attribute(2 | NESTED, target))
         place = attribute(1, f"{table}\0".encode()) + attribute(2, f"{CHAIN}\0".encode())
-        rule = message(_NEW_RULE, _CREATE | ACK, about(_INET, 0) + place + attribute(4 | NESTED, expression))
-        begin, end = (message(kind, 0, about(0, _TABLES)) for kind in (_BATCH_BEGIN, _BATCH_END))
+        rule = message(
+            _NEW_RULE, _CREATE | ACK, netfilter_header(_INET, 0) + place + attribute(4 | NESTED, expression)
+        )
+        begin, end = (message(kind, 0, netfilter_header(0, _TABLES)) for kind in (_BATCH_BEGIN, _BATCH_END))
         with netlink.connect(_NETFILTER) as kernel:
             netlink.ask(kernel, begin + rule + end)
 
     def receive(self, most: int) -> Iterator[Packet]:
         """Up to `most` packets that have arrived."""
-        for values in received(self.socket, _PACKET, most):
+        for values in receive_messages(self.socket, _PACKET, most):
             id, _, hook = struct.unpack("!IHB", values[_PACKET_HEADER])
             mark = int.from_bytes(values.get(_MARK, b""), "big")
             yield Packet(id, hook == OUTPUT, values.get(_PAYLOAD, b""), hook, mark)
 
     def accept(self, packet: Packet, mark: int = 0, data: bytes = b"") -> None:
-        """With a `mark`, later rules see it on the packet. `data` replaces the packet."""
+        """Lets the packet pass. Later rules see the `mark` on it, and `data` replaces its content."""
         marked = attribute(_MARK, struct.pack("!I", mark)) if mark else b""
-        self._judge(packet, _ACCEPT, marked + (attribute(_PAYLOAD, data) if data else b""))
+        self._send_verdict(packet, _ACCEPT, marked + (attribute(_PAYLOAD, data) if data else b""))
 
     def drop(self, packet: Packet) -> None:
-        self._judge(packet, _DROP)
+        self._send_verdict(packet, _DROP)
 
-    def _judge(self, packet: Packet, verdict: int, more: bytes = b"") -> None:
+    def _send_verdict(self, packet: Packet, verdict: int, more: bytes = b"") -> None:
         header = attribute(_VERDICT_HEADER, struct.pack("!II", verdict, packet.id))
         with contextlib.suppress(OSError):  # a lost packet is sent again by TCP
-            self.socket.send(message(_VERDICT, 0, about(0, self._number) + header + more))
+            self.socket.send(message(_VERDICT, 0, netfilter_header(0, self._number) + header + more))
 
 
 def listen(bind: Callable[[socket.socket], int]) -> tuple[socket.socket, int]:
-    """A socket for the packets of netfilter, and the number of the queue or group that `bind` gave it."""
+    """Opens a netfilter socket, and returns it with the number of the queue or group that `bind` gave it."""
     kernel = netlink.connect(_NETFILTER)
     try:
         number = bind(kernel)
@@ -122,7 +126,7 @@ def listen(bind: Callable[[socket.socket], int]) -> tuple[socket.socket, int]:
     return kernel, number
 
 
-def received(kernel: socket.socket, wanted: int, most: int) -> Iterator[dict[int, bytes]]:
+def receive_messages(kernel: socket.socket, wanted: int, most: int) -> Iterator[dict[int, bytes]]:
     """The attributes of the messages of one type that have arrived, from up to `most` reads."""
     for _ in range(most):
         try:
@@ -134,12 +138,12 @@ def received(kernel: socket.socket, wanted: int, most: int) -> Iterator[dict[int
                 yield netlink.attributes(body[4:])
 
 
-def about(family: int, resource: int) -> bytes:
+def netfilter_header(family: int, resource: int) -> bytes:
     return struct.pack("!BxH", family, resource)
 
 
 def refusal() -> Refused | None:
-    """As `networks.refusal`, for rules with a queue."""
+    """Returns why this host can't make rules with a packet queue, with the remedy, or None if it can."""
     if (refused := networks.refusal()) or available():
         return refused
     return Refused(

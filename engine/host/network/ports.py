@@ -45,17 +45,21 @@ def choose(count: int, preferred: tuple[int, ...] = (), offset: int = 0) -> list
     For servers that also listen on their port plus `offset`, the same holds for that second port.
     """
 
-    def both(test: Callable[[int], bool], port: int) -> bool:
+    def holds_for_both(test: Callable[[int], bool], port: int) -> bool:
         return all(map(test, {port, port + offset}))
 
-    if len(preferred) == count and all(both(free, port) for port in preferred):
+    if len(preferred) == count and all(holds_for_both(free, port) for port in preferred):
         for port in preferred:
-            both(
+            holds_for_both(
                 claim, port
             )  # so that no random choice takes it; an earlier start may hold the claim already
         return list(preferred)
     candidates = random.SystemRandom().sample(range(SERVER_PORTS.start, SERVER_PORTS.stop - offset), 2000)
-    return list(islice((port for port in candidates if both(free, port) and both(claim, port)), count))
+    return list(
+        islice(
+            (port for port in candidates if holds_for_both(free, port) and holds_for_both(claim, port)), count
+        )
+    )
 
 
 def claim(port: int) -> bool:
@@ -79,14 +83,16 @@ def claim(port: int) -> bool:
 
 @host_snapshot.once
 def sockets(pid: int | str, tables: dict[str, str]) -> dict[str, int]:
-    """The ports of the sockets that serve in the network of `pid`, by what a link in /proc/PID/fd says of them."""
+    """Returns the port of each serving socket in the network of `pid`, keyed by its link in /proc/PID/fd."""
     serving = endpoints(pid, tables)
     return {socket: int(endpoint.rpartition(":")[2], 16) for socket, endpoint in serving.items()}
 
 
 @host_snapshot.once
 def endpoints(pid: int | str, tables: dict[str, str]) -> dict[str, str]:
-    """As `sockets`, with the whole address as the kernel writes it: `tcp 0100007F:1F90`."""
+    """Returns the address of each serving socket in the network of `pid`, as `tcp 0100007F:1F90`, keyed by its link in
+    /proc/PID/fd.
+    """
     serving: dict[str, str] = {}
     if TCP.items() <= tables.items() and (listening := tcp_listeners.endpoints(pid)) is not None:
         serving = listening
@@ -100,7 +106,7 @@ def endpoints(pid: int | str, tables: dict[str, str]) -> dict[str, str]:
 
 
 def held_by(pids: Iterable[int], serving: Mapping[str, Served]) -> list[Served]:
-    """Those of the `sockets` or `endpoints` that the processes hold, as far as their files may be seen."""
+    """Returns the values of `serving` whose sockets the processes have open, as far as that may be seen."""
     held = set()
     for pid in pids:
         with contextlib.suppress(OSError), os.scandir(f"/proc/{pid}/fd") as files:
@@ -122,7 +128,7 @@ def is_among(port: int, ranges: str) -> bool:
 
 
 def check_ranges(ranges: str) -> None:
-    """Raises ValueError saying how to write what `is_among` takes."""
+    """Raises ValueError unless the text lists ports and ranges, such as `5432,8000-8099`."""
     try:
         is_among(0, ranges)
     except ValueError:

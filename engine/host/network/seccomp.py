@@ -39,7 +39,7 @@ class Connect(NamedTuple):
 
 
 def call(name: str, *arguments: object) -> int:
-    """A function of the C library. Raises OSError."""
+    """Calls a function of the C library. Raises OSError if it fails."""
     typed = (ctypes.c_long(value) if isinstance(value, int) else value for value in arguments)
     result: int = getattr(ctypes.CDLL(None, use_errno=True), name)(*typed)
     if result < 0:
@@ -67,7 +67,7 @@ def why_not_available() -> str:
 
 
 def explain(error: OSError) -> str:
-    """Cause and remedy of a failure to intercept. A process can have only one listener."""
+    """Returns the cause and the remedy of a failure to intercept connect(). A process can have only one listener."""
     if error.errno != errno.EBUSY:
         return f"{error.strerror}. Use Linux 5.6 or later outside a container, or use the link proxy."
     if "microsoft" in os.uname().release.lower():
@@ -89,7 +89,7 @@ def why_not_started(program: str) -> str:
 
 
 def intercept_connect() -> int:
-    """From now on connect() waits for an answer through the file that is returned. Raises OSError."""
+    """Makes each later connect() wait for an answer, and returns the descriptor for answering. Raises OSError."""
     if (machine := MACHINES.get(os.uname().machine)) is None:
         raise OSError(errno.ENOSYS, f"{os.uname().machine} is not supported")
     convention, connect, seccomp = machine
@@ -116,14 +116,16 @@ def copy_file(pidfd: int, file: int) -> int:
 
 
 class Listener:
-    """Made before a fork: one process can then answer the call that another has received before it died."""
+    """Receives and answers intercepted calls. It is made before a fork, so one process can answer a call that another
+    received before it died.
+    """
 
     def __init__(self) -> None:
         self.file = -1
         self._received = mmap.mmap(-1, _NOTIFICATION.size)
 
     def receive(self) -> Connect | None:
-        """To be called when `file` is readable. None if a signal has interrupted the call."""
+        """Returns the next connect() once `file` is readable, or None if a signal has interrupted the call."""
         self._received[:] = bytes(_NOTIFICATION.size)
         try:
             fcntl.ioctl(self.file, _RECEIVE, self._received)
@@ -136,7 +138,7 @@ class Listener:
         return Connect(id, thread, file & 0x7FFFFFFF, address, size & 0xFFFFFFFF)
 
     def address(self, connect: Connect) -> bytes:
-        """The beginning of its sockaddr. Raises OSError, also if its thread has ended."""
+        """Reads the start of the call's sockaddr from its thread's memory. Raises OSError, also if the thread has ended."""
         with open(f"/proc/{connect.thread}/mem", "rb", buffering=0) as memory:
             fcntl.ioctl(self.file, _IS_VALID, struct.pack("=Q", connect.id))
             return os.pread(memory.fileno(), min(connect.size, _MAX_ADDRESS), connect.address % (1 << 56))

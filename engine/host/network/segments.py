@@ -46,29 +46,29 @@ def text_of(address: bytes) -> str:
     return socket.inet_ntop(family_of(address), address)
 
 
-def packed(text: str) -> bytes | None:
+def pack_address(text: str) -> bytes | None:
     """The bytes of an address, those of IPv4 for `::ffff:10.0.0.1`; None for a name."""
     try:
-        return plain(socket.inet_pton(socket.AF_INET6 if ":" in text else socket.AF_INET, text))
+        return unmap_ipv4(socket.inet_pton(socket.AF_INET6 if ":" in text else socket.AF_INET, text))
     except OSError:
         return None
 
 
-def plain(address: bytes) -> bytes:
+def unmap_ipv4(address: bytes) -> bytes:
     """The IPv4 address within a mapped one, which is what packets carry; any other as it is."""
     return address[12:] if address[:12] == bytes(10) + b"\xff\xff" else address
 
 
-def carried(packet: bytes) -> tuple[int, int, int]:
-    """The protocol within an IP packet, where it begins, and where the packet ends."""
+def locate_payload(packet: bytes) -> tuple[int, int, int]:
+    """Returns the protocol within an IP packet, the offset at which it begins, and where the packet ends."""
     if packet[0] >> 4 == 4:
         return packet[9], (packet[0] & 0xF) * 4, int.from_bytes(packet[2:4], "big") or len(packet)
     return packet[6], 40, max(40 + int.from_bytes(packet[4:6], "big"), len(packet))
 
 
 def read(packet: bytes) -> Segment | None:
-    """None for any other protocol."""
-    protocol, start, end = carried(packet)
+    """Parses the TCP segment in an IP packet, or returns None for any other protocol."""
+    protocol, start, end = locate_payload(packet)
     if protocol != socket.IPPROTO_TCP or len(packet) < start + _TCP.size:
         return None
     source, destination = _addresses(packet)
@@ -83,8 +83,8 @@ def _addresses(packet: bytes) -> tuple[bytes, bytes]:
 
 
 def read_datagram(packet: bytes) -> tuple[Ends, bytes] | None:
-    """Returns None for any other protocol than UDP."""
-    protocol, start, end = carried(packet)
+    """Returns the ends and the data of a UDP packet, or None for any other protocol."""
+    protocol, start, end = locate_payload(packet)
     if protocol != socket.IPPROTO_UDP or len(packet) < start + _UDP.size:
         return None
     source, destination = _addresses(packet)
@@ -92,9 +92,9 @@ def read_datagram(packet: bytes) -> tuple[Ends, bytes] | None:
     return Ends(source, source_port, destination, destination_port), packet[start + _UDP.size : end]
 
 
-def flipped(packet: bytes, *, mend: bool) -> bytes:
+def flip_random_bit(packet: bytes, *, mend: bool) -> bytes:
     """The packet with one bit of its data flipped, and with `mend` a checksum that fits; empty where it has no data."""
-    protocol, start, end = carried(packet)
+    protocol, start, end = locate_payload(packet)
     segment = read(packet)
     ends, data = (segment.ends, segment.payload) if segment else read_datagram(packet) or (None, b"")
     if not ends or not data or end > len(packet):
@@ -114,21 +114,21 @@ def make_datagram(ends: Ends, data: bytes) -> bytes:
 
 
 def make(ends: Ends, flags: int, sequence: int = 0, acknowledged: int = 0) -> bytes:
-    """A packet without data."""
+    """Builds an IP packet with a TCP segment that has these flags and no data."""
     numbers = sequence % SEQUENCE, acknowledged % SEQUENCE
     head = _TCP.pack(ends.source_port, ends.destination_port, *numbers, 5 << 4, flags) + bytes(6)
     return _packet(ends, socket.IPPROTO_TCP, head, 16)
 
 
 def reset_for(segment: Segment) -> bytes:
-    """What a host without the connection answers."""
+    """Builds the RST packet with which a host that doesn't know the connection answers the segment."""
     if segment.flags & ACK:
         return make(segment.ends.reversed(), RST, segment.acknowledged)
     return make(segment.ends.reversed(), RST | ACK, 0, segment.sequence + segment.size + 1)
 
 
 def unreachable_for(segment: Segment, packet: bytes) -> bytes:
-    """What a firewall answers: administratively prohibited."""
+    """Builds the ICMP error "administratively prohibited" with which a firewall answers the packet."""
     if segment.ends.family == socket.AF_INET:
         protocol, kind = socket.IPPROTO_ICMP, b"\x03\x0d"
     else:
@@ -137,7 +137,7 @@ def unreachable_for(segment: Segment, packet: bytes) -> bytes:
 
 
 def _packet(ends: Ends, protocol: int, body: bytes, checksum_at: int) -> bytes:
-    """The kernel fills in the length and the checksum of an IPv4 head."""
+    """Wraps `body` in an IP packet and sets its checksum. The kernel fills in the length and checksum of an IPv4 header."""
     addresses = ends.source + ends.destination
     body = body[:checksum_at] + _checksum(ends, protocol, body) + body[checksum_at + 2 :]
     if ends.family == socket.AF_INET:
@@ -146,7 +146,7 @@ def _packet(ends: Ends, protocol: int, body: bytes, checksum_at: int) -> bytes:
 
 
 def _checksum(ends: Ends, protocol: int, body: bytes) -> bytes:
-    """Of a body that has zeros in its place (RFC 1071)."""
+    """Returns the checksum of RFC 1071 for a body whose checksum field is zero."""
     addresses = ends.source + ends.destination
     pseudo = b"" if protocol == socket.IPPROTO_ICMP else addresses + struct.pack("!HH", protocol, len(body))
     return (-int.from_bytes(pseudo + body + bytes(len(body) % 2), "big") % 0xFFFF).to_bytes(2, "big")
@@ -160,7 +160,7 @@ class Sender:
         self._raw: dict[int, socket.socket] = {}  # by address family
 
     def send(self, packet: bytes) -> None:
-        """A packet that can't be sent is lost, as it may be in any network."""
+        """Sends an IP packet through a raw socket. If that fails the packet is lost, as it may be in any network."""
         to = packet[16:20] if packet[0] >> 4 == 4 else packet[24:40]
         family = family_of(to)
         try:

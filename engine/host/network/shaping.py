@@ -35,22 +35,22 @@ NETEM_EFFECTS = {"latency", "jitter", "duplicate", "reorder", "corrupt"}
 
 
 @cache
-def absent() -> bool:
-    """Whether this Python has no pyroute2, as on a host that is reached by ssh: then nothing of it was made here."""
+def is_pyroute2_missing() -> bool:
+    """Returns whether pyroute2 is missing, as on a host reached by ssh. Then no shaping was set up here."""
     return importlib.util.find_spec("pyroute2") is None
 
 
 @cache
 def kinds() -> frozenset[str]:
-    """Those of htb, netem and tbf that this kernel supports, tried in a temporary network namespace."""
+    """Returns which of htb, netem and tbf this kernel supports, tried in a temporary network namespace."""
 
     def try_all() -> frozenset[str]:
         namespaces.unshare(namespaces.NETWORK)
-        tried = {"htb": {}, "netem": {"delay": 1000}, "tbf": _tbf(1e6)}
-        return frozenset(kind for kind, options in tried.items() if _has(kind, options))
+        tried = {"htb": {}, "netem": {"delay": 1000}, "tbf": _tbf_options(1e6)}
+        return frozenset(kind for kind, options in tried.items() if _can_add_qdisc(kind, options))
 
     with contextlib.suppress(OSError):
-        return frozenset() if absent() else namespaces.in_thread(try_all)
+        return frozenset() if is_pyroute2_missing() else namespaces.in_thread(try_all)
     return frozenset()
 
 
@@ -79,10 +79,10 @@ def is_free() -> bool:
     from pyroute2 import IPRoute
 
     with IPRoute() as ip:
-        return not any(_foreign(ip, index) for index in _devices(ip).values())
+        return not any(_foreign_qdisc(ip, index) for index in _devices(ip).values())
 
 
-def _has(kind: str, options: Mapping[str, float]) -> bool:
+def _can_add_qdisc(kind: str, options: Mapping[str, float]) -> bool:
     from pyroute2 import IPRoute
     from pyroute2.netlink.exceptions import NetlinkError
 
@@ -106,7 +106,7 @@ def device(mark: str) -> str:
 
 def make(mark: str, effects: PacketDisturbance) -> list[str]:
     """Makes the shaping device of `mark`; returns the devices whose packets are to be sent to it. Raises Refused."""
-    if absent():
+    if is_pyroute2_missing():
         raise Refused("pyroute2 is missing on this host.", "Install it from PyPI, or use the link proxy.")
     from pyroute2 import IPRoute
 
@@ -118,7 +118,7 @@ def make(mark: str, effects: PacketDisturbance) -> list[str]:
         ip.link("add", ifname=device(mark), kind="ifb")
         [own] = ip.link_lookup(ifname=device(mark))
         ip.link("set", index=own, ifalias=_alias(mark), state="up", txqlen=1000)
-        _hold(ip, own, _ROOT, f"{handle(mark):x}:", effects)
+        _add_shaping_qdisc(ip, own, _ROOT, f"{handle(mark):x}:", effects)
         for index in devices.values():
             ip.tc("add", "htb", index, handle=f"{handle(mark):x}:", default=0)
             ip.tc(
@@ -127,27 +127,29 @@ def make(mark: str, effects: PacketDisturbance) -> list[str]:
                 index,
                 handle=f"{handle(mark):x}:2",
                 parent=f"{handle(mark):x}:",
-                **_htb(effects),
+                **_htb_options(effects),
             )
             if NETEM_EFFECTS & set(effects):
-                _hold(ip, index, f"{handle(mark):x}:2", f"{handle(mark) + 0x1000:x}:", effects)
+                _add_shaping_qdisc(ip, index, f"{handle(mark):x}:2", f"{handle(mark) + 0x1000:x}:", effects)
     return list(devices)
 
 
-def _hold(ip: Any, index: int, parent: Any, number: str, effects: PacketDisturbance) -> None:
+def _add_shaping_qdisc(ip: Any, index: int, parent: Any, number: str, effects: PacketDisturbance) -> None:
     kind, options = (
-        ("netem", _netem(effects)) if NETEM_EFFECTS & set(effects) else ("tbf", _tbf(effects["rate"]))
+        ("netem", _netem_options(effects))
+        if NETEM_EFFECTS & set(effects)
+        else ("tbf", _tbf_options(effects["rate"]))
     )
     where = {} if parent == _ROOT else {"parent": parent}
     ip.tc("add", kind, index, handle=number, **where, **options)
 
 
-def _htb(effects: PacketDisturbance) -> dict[str, int]:
+def _htb_options(effects: PacketDisturbance) -> dict[str, int]:
     rate = effects["rate"] if "rate" in effects and not NETEM_EFFECTS & set(effects) else UNLIMITED_RATE
     return {"rate": int(rate), "burst": _burst(rate), "cburst": _burst(rate)}
 
 
-def _tbf(rate: float) -> dict[str, int]:
+def _tbf_options(rate: float) -> dict[str, int]:
     return {"rate": int(rate), "burst": _burst(rate), "latency": int(MAX_WAIT * 1e6)}
 
 
@@ -155,8 +157,8 @@ def _burst(rate: float) -> int:
     return max(3000, int(min(rate, 1e9) * BURST))
 
 
-def _netem(effects: PacketDisturbance) -> dict[str, float]:
-    """Microseconds and percents, as pyroute2 wants them."""
+def _netem_options(effects: PacketDisturbance) -> dict[str, float]:
+    """Converts the effects to netem's options, in the microseconds and percents that pyroute2 takes."""
     held = effects.get("behind", REORDER_DELAY) if "reorder" in effects else 0.0
     held = effects.get("latency", 0.0) or held
     options: dict[str, float] = {
@@ -186,7 +188,7 @@ def _devices(ip: Any) -> dict[str, int]:
     }
 
 
-def _foreign(ip: Any, index: int) -> str:
+def _foreign_qdisc(ip: Any, index: int) -> str:
     """The kind of the device's queueing discipline; "" where the kernel has set it by itself."""
     for discipline in ip.get_qdiscs(index=index):
         kind: str = discipline.get_attr("TCA_KIND")
@@ -196,7 +198,7 @@ def _foreign(ip: Any, index: int) -> str:
 
 
 def _refuse_foreign(ip: Any, name: str, index: int) -> None:
-    if kind := _foreign(ip, index):
+    if kind := _foreign_qdisc(ip, index):
         raise Refused(
             f"{name} already has a queueing discipline ({kind}) that chaosboard did not create.",
             "Load the module nft_queue, and restart chaosboard. "
@@ -208,35 +210,37 @@ def _alias(mark: str) -> str:
     return f"{_OURS} {mark} {state.state_id(state.root())}"
 
 
-def _owned(alias: str) -> tuple[str, str]:
-    """The mark and the sign of the state directory that an alias tells; "" where it is none of ours."""
+def _parse_alias(alias: str) -> tuple[str, str]:
+    """Returns the mark and the state directory's id in a device's alias, or two "" if chaosboard didn't set it."""
     ours, mark, sign, *_ = [*alias.split(" "), "", "", ""]
     return (mark, sign) if ours == _OURS else ("", "")
 
 
 def marks(sign: str) -> set[str]:
     """The marks of the shaping devices that were made for the state directory with the id `sign`."""
-    if absent() or not any(re.fullmatch("cb[0-9a-f]{10}", name) for _, name in socket.if_nameindex()):
+    if is_pyroute2_missing() or not any(
+        re.fullmatch("cb[0-9a-f]{10}", name) for _, name in socket.if_nameindex()
+    ):
         return set()  # the usual case, and the sweeper asks every few seconds
     from pyroute2 import IPRoute
 
     with IPRoute() as ip:
         aliases = [link.get_attr("IFLA_IFALIAS") or "" for link in ip.get_links()]
         names = [link.get_attr("IFLA_IFNAME") for link in ip.get_links()]
-    return {mark for mark, own in map(_owned, aliases) if own == sign and device(mark) in names}
+    return {mark for mark, own in map(_parse_alias, aliases) if own == sign and device(mark) in names}
 
 
-def left(mark: str) -> list[str]:
+def describe_leftovers(mark: str) -> list[str]:
     """The devices and queueing disciplines of `mark` that still exist, in words."""
-    if absent():
+    if is_pyroute2_missing():
         return []
     from pyroute2 import IPRoute
 
     with IPRoute() as ip:
-        return [text for text, _, _ in _ours(ip, mark)]
+        return [text for text, _, _ in _find_own_objects(ip, mark)]
 
 
-def throttled(mark: str) -> int:
+def count_throttled(mark: str) -> int:
     """How often the queueing disciplines of `mark` have held a packet back for their rate, or dropped one."""
     from pyroute2 import IPRoute
 
@@ -247,13 +251,13 @@ def throttled(mark: str) -> int:
 
 def drop(mark: str) -> None:
     """Removes the devices and queueing disciplines of `mark`. Idempotent."""
-    if absent():
+    if is_pyroute2_missing():
         return
     from pyroute2 import IPRoute
     from pyroute2.netlink.exceptions import NetlinkError
 
     with IPRoute() as ip:
-        for text, what, index in _ours(ip, mark):
+        for text, what, index in _find_own_objects(ip, mark):
             try:
                 if what == "link":
                     ip.link("del", index=index)
@@ -263,8 +267,8 @@ def drop(mark: str) -> None:
                 raise EngineError(f"{text} could not be removed: {error}.") from None
 
 
-def _ours(ip: Any, mark: str) -> list[tuple[str, str, int]]:
-    """(in words, link or tc, index of the device)."""
+def _find_own_objects(ip: Any, mark: str) -> list[tuple[str, str, int]]:
+    """Returns the queueing disciplines and devices of `mark`, each as (description, "tc" or "link", device index)."""
     links = {link["index"]: link for link in ip.get_links()}
     names = {index: link.get_attr("IFLA_IFNAME") for index, link in links.items()}
     disciplines = [
@@ -281,5 +285,5 @@ def _ours(ip: Any, mark: str) -> list[tuple[str, str, int]]:
     return disciplines + [
         (f"the device {names[index]}", "link", index)
         for index, link in links.items()
-        if _owned(link.get_attr("IFLA_IFALIAS") or "")[0] == mark
+        if _parse_alias(link.get_attr("IFLA_IFALIAS") or "")[0] == mark
     ]

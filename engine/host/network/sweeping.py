@@ -20,7 +20,9 @@ NamespaceMark = tuple[int, str]  # the inode of a network namespace, and a mark 
 
 @dataclass
 class Sweeper:
-    """`sign` is the id of the state directory; `known` tells whether it has an undo record for a mark."""
+    """Removes rules without an undo record. `sign` is the id of the state directory, and `known` tells whether a mark has
+    a record.
+    """
 
     sign: str
     known: Callable[[str], bool]
@@ -32,9 +34,9 @@ class Sweeper:
             return []
         now, idle = time.monotonic(), set[NamespaceMark]()
         removed = []
-        for number, place in networks.every().items():
+        for number, place in networks.all_namespaces().items():
             with contextlib.suppress(EngineError, OSError):  # it may be gone, or not be ours to enter
-                for mark in networks.inside(place, partial(_idle, self.sign)):
+                for mark in networks.inside(place, partial(_idle_marks, self.sign)):
                     if self.known(mark):
                         continue
                     idle.add((number, mark))
@@ -45,17 +47,19 @@ class Sweeper:
         return removed
 
 
-def _idle(sign: str) -> set[str]:
+def _idle_marks(sign: str) -> set[str]:
     """The marks of idle rules of the state directory `sign` in the network namespace of this thread."""
     owners = nft.marks()
     ours = (
         mark for mark, owner in owners.items() if owner == sign
     )  # libnftables gets no other table to read
-    expired = {mark for mark in ours if all(_over(table, mark, sign) for table in nft.read(mark))}
+    expired = {
+        mark for mark in ours if all(_is_own_and_expired(table, mark, sign) for table in nft.read(mark))
+    }
     return expired | (shaping.marks(sign) - owners.keys())
 
 
-def _over(table: str, mark: str, sign: str) -> bool:
+def _is_own_and_expired(table: str, mark: str, sign: str) -> bool:
     return nft.owner(table, mark) == sign and not nft.is_live(table)
 
 

@@ -26,7 +26,9 @@ ANSWER = struct.Struct("=4x2s2x16s28x12xII")  # local port, local address, user,
 
 
 def endpoints(pid: int | str) -> dict[str, str] | None:
-    """As `ports.endpoints`; None where the process has another network than this one, or the kernel does not answer."""
+    """Returns the address of each listening TCP socket by its link in /proc/PID/fd. It is None if the process is in
+    another network, or the kernel doesn't answer.
+    """
     if sys.platform != "linux":
         return None
     try:
@@ -39,14 +41,16 @@ def endpoints(pid: int | str) -> dict[str, str] | None:
 
 @host_snapshot.once
 def _in_network(network: int) -> dict[str, str]:
-    """`network` is that of this thread. All its processes have the same answer."""
+    """Asks the kernel for the listening sockets of this thread's network. `network` is only the key of the cache."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_SOCK_DIAG) as kernel:
         kernel.settimeout(TIMEOUT)
         return {name: address for table in FAMILIES for name, address in _listening(kernel, table)}
 
 
 def _listening(kernel: socket.socket, table: str) -> Iterator[tuple[str, str]]:
-    """Each socket as a link in /proc/PID/fd names it, and its address as in /proc/net."""
+    """Asks the kernel for the listening sockets, and yields each one's link in /proc/PID/fd and its address as in
+    /proc/net.
+    """
     family = FAMILIES[table]
     query = QUERY.pack(family, socket.IPPROTO_TCP, 0, 1 << LISTEN)
     kernel.send(HEADER.pack(HEADER.size + len(query), SOCK_DIAG_BY_FAMILY, REQUEST_DUMP, 0, 0) + query)

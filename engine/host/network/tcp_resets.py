@@ -16,7 +16,9 @@ _ENDS = struct.Struct("!H2x16s16s")  # of an id: local port, local address, remo
 
 
 def reset(port: int) -> int:
-    """In the network namespace of this thread; returns how many. A kernel without INET_DIAG_DESTROY resets none."""
+    """Resets the connections from other hosts to `port` in this thread's network, and returns how many. A kernel without
+    INET_DIAG_DESTROY resets none.
+    """
     count = 0
     with contextlib.suppress(OSError), netlink.connect(NETLINK_SOCK_DIAG) as kernel:
         for family in (socket.AF_INET, socket.AF_INET6):

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
 from engine.host.network import netlink
-from engine.host.network.segments import Ends, plain
+from engine.host.network.segments import Ends, unmap_ipv4
 from engine.host.network.tcp_listeners import NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY
 
 ESTABLISHED, SYN_SENT, TIME_WAIT, CLOSE_WAIT, LISTEN = 1, 2, 6, 8, 10
@@ -35,13 +35,13 @@ class Details(NamedTuple):
 
 
 class Sockets:
-    """Those in the network namespace of the thread that makes this. All raise OSError."""
+    """Looks up TCP sockets in the network namespace of the thread that creates it. All methods raise OSError."""
 
     def __init__(self) -> None:
         self._kernel = netlink.connect(NETLINK_SOCK_DIAG)
 
     def find(self, ends: Ends) -> Socket | None:
-        """The socket whose own address is the source."""
+        """Returns the socket whose local address is the source of `ends`, or None."""
         found = self.details(ends)
         return Socket(found.state, found.inode) if found else None
 
@@ -67,11 +67,13 @@ class Sockets:
     def open_to(
         self, ports: Collection[int], states: Collection[int] = OPEN
     ) -> Iterator[tuple[Ends, Socket]]:
-        """All open ones whose peer has one of these ports."""
+        """Yields the open sockets whose peer has one of these ports."""
         return ((ends, _socket(answer)) for ends, answer in self._dump(states, ports))
 
     def receiving(self, seconds: float, *, only_data: bool = False) -> Iterator[tuple[Ends, Socket]]:
-        """All established ones that have received data within the last seconds, or connected unless `only_data`."""
+        """Yields the established sockets that got data in the last `seconds`. A new connection counts too, unless
+        `only_data`.
+        """
         for ends, answer in self._dump([ESTABLISHED], range(1 << 16), 1 << (_INFO - 1)):
             info = netlink.attributes(answer[_INODE + 4 :]).get(_INFO)
             if not info or (only_data and not any(info[_BYTES_RECEIVED : _BYTES_RECEIVED + 8])):
@@ -90,7 +92,7 @@ class Sockets:
             ):
                 own_port, port, own, other, _, _ = _ID.unpack_from(answer, 4)
                 if port in ports:
-                    yield Ends(plain(own[:size]), own_port, plain(other[:size]), port), answer
+                    yield Ends(unmap_ipv4(own[:size]), own_port, unmap_ipv4(other[:size]), port), answer
 
     def close(self) -> None:
         self._kernel.close()

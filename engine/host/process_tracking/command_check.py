@@ -15,7 +15,7 @@ _NODE_SUFFIXES = ("", ".js", ".json", ".node")  # `node server` runs server.js
 
 
 class _Interpreter(NamedTuple):
-    """Patterns of its name and of its options."""
+    """The patterns that match an interpreter's name and its options."""
 
     name: str
     takes_value: str  # the next word is not the script
@@ -52,7 +52,7 @@ def why_not_started(argv: Sequence[str], folder: str, environ: Mapping[str, str]
     if not program:
         path = os.path.normpath(os.path.join(folder, name))
         return f"{path} is not executable" if os.path.exists(path) else f"{path} does not exist"
-    if _script(program, argv) == _STANDARD_INPUT:
+    if _script_argument(program, argv) == _STANDARD_INPUT:
         return f"it gives {name} no script"
     if missing := _missing_script(program, argv, folder):
         return f"{missing} does not exist"
@@ -72,7 +72,7 @@ def _why_not_executed(program: str, folder: str, environ: Mapping[str, str]) -> 
 
 
 def _first_line(file: str) -> bytes:
-    """A program that may be run but not read has none."""
+    """Returns the first line of a file, or nothing if it can't be read, as with an execute-only program."""
     with suppress(OSError), open(file, "rb") as stream:
         return stream.readline(256)
     return b""
@@ -95,7 +95,7 @@ def why_no_input(program: str, argv: Sequence[str], folder: str) -> str:
     """Why the program would not get its script again, beginning with a verb; "" if nothing shows that."""
     if inherited := next(filter(None, map(_INHERITED_FILE.search, argv[1:])), None):
         return f"reads {inherited[1]}, which only its parent can provide"
-    if _script(program, argv) == _STANDARD_INPUT:
+    if _script_argument(program, argv) == _STANDARD_INPUT:
         return "reads its script from standard input"
     missing = _missing_script(program, argv, folder)
     return missing and f"runs a script that was deleted, {missing}"
@@ -103,15 +103,17 @@ def why_no_input(program: str, argv: Sequence[str], folder: str) -> str:
 
 def _missing_script(program: str, argv: Sequence[str], folder: str) -> str:
     """The path of the script that the arguments name, if it is not there."""
-    script = _script(program, argv)
+    script = _script_argument(program, argv)
     path = os.path.join(folder, script)
     suffixes = _NODE_SUFFIXES if os.path.basename(program).startswith("node") else ("",)
     is_there = script in ("", _STANDARD_INPUT) or any(os.path.exists(path + suffix) for suffix in suffixes)
     return "" if is_there else os.path.normpath(path)
 
 
-def _script(program: str, argv: Sequence[str]) -> str:
-    """Returns "" for a program that takes no script, and where its options leave open which word that is."""
+def _script_argument(program: str, argv: Sequence[str]) -> str:
+    """Returns the script that a command gives its interpreter: "-" for standard input, and "" if there is none or it is
+    unclear.
+    """
     if os.path.basename(program) == "java":
         return next((word for before, word in pairwise(argv) if before == "-jar"), "")
     interpreter = _interpreter(program)

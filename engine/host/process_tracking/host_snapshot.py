@@ -14,7 +14,7 @@ _answers: ContextVar[dict[object, Any] | None] = ContextVar("snapshot", default=
 
 @contextmanager
 def taken() -> Iterator[None]:
-    """In this block and this thread, a function marked with `once` runs once for the same arguments."""
+    """Takes a snapshot for this block and thread: a function marked with `once` runs once for the same arguments."""
     token = _answers.set(_answers.get() if is_taken() else {})
     try:
         yield
@@ -27,13 +27,15 @@ def is_taken() -> bool:
 
 
 def once(read: Callable[P, T]) -> Callable[P, T]:
-    """For a function that only reads. Its arguments must differ in their repr, and callers must not change its result."""
+    """Caches a reading function while a snapshot is taken. Its arguments must differ in their repr, and callers must not
+    change its result.
+    """
 
     @wraps(read)
     def answer(*args: P.args, **kwargs: P.kwargs) -> T:
         if (answers := _answers.get()) is None:
             return read(*args, **kwargs)
-        key = read, repr(kwargs), *(_spelled(argument, answers) for argument in args)
+        key = read, repr(kwargs), *(_cached_repr(argument, answers) for argument in args)
         if key not in answers:
             answers[key] = read(*args, **kwargs), args  # a repr may have their address, so they must live on
         known: T = answers[key][0]
@@ -42,8 +44,10 @@ def once(read: Callable[P, T]) -> Callable[P, T]:
     return answer
 
 
-def _spelled(argument: object, answers: dict[object, Any]) -> str:
-    """The repr of a node takes longer than most answers. A frozen object gets it once, and is kept for its id."""
+def _cached_repr(argument: object, answers: dict[object, Any]) -> str:
+    """Returns the argument's repr. That of a frozen dataclass, such as a node, is slow, so it is cached by id and the
+    object is kept alive.
+    """
     if not getattr(getattr(argument, "__dataclass_params__", None), "frozen", False):
         return repr(argument)
     if id(argument) not in answers:

@@ -32,6 +32,7 @@ def _program(pid: int) -> str:
 
 
 def _surroundings(pid: int) -> tuple[object, ...]:
+    """Returns what tells processes with one command line apart: directory, namespaces and a replica's variables."""
     links = (processes.link(f"/proc/{pid}/{name}") for name in ("cwd", "ns/pid", "ns/net"))
     return *links, set(_REPLICA.findall(b"\0" + read(pid, "environ")))
 
@@ -93,7 +94,7 @@ class Lineage:
         return has_same_starter and _surroundings(pid) == self._surroundings
 
     def children(self) -> list[int]:
-        """The processes that may be workers."""
+        """Returns the pids that may be workers: the main process's descendants, and other instances of a pm2 cluster."""
         if not self.main or not self._has_workers:
             return []
         siblings = processes.children(self.cluster) if self.cluster else []
@@ -101,7 +102,7 @@ class Lineage:
         return instances + processes.descendants(self.main)
 
     def is_worker(self, member: Member) -> bool:
-        """A child is a worker by its age. One that has the title of an earlier worker is a worker at once."""
+        """Returns whether a child is a long-lived worker, judged by its age or by having the title of an earlier worker."""
         pid = member.process["pid"]
         line, program, parent = read(pid, "cmdline"), _program(pid), parent_of(pid)
         if not line or program in self._no_workers:
@@ -118,7 +119,7 @@ class Lineage:
             return True
         return False
 
-    def ended(self, pid: int, at: int) -> None:
+    def record_exit(self, pid: int, at: int) -> None:
         member = self.members.pop(pid)
         code = member.code
         if pid == self.main:
@@ -137,7 +138,9 @@ class Lineage:
         )
 
     def take_exits(self, *, last: bool) -> list[Exit]:
-        """The new exits, with the pid as `life`. That of a worker waits until its master has outlived it."""
+        """Returns and forgets the new exits, with the pid as `life`. A worker's exit is held back until its master has
+        outlived it.
+        """
         self.asked_at, due = time.monotonic(), now_ns() - SHUTDOWN * 1e9
         exits = self._exits
         self._exits = [end for end in exits if end.worker and end.at > due and not last]

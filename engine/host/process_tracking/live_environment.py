@@ -15,13 +15,15 @@ _LIBC = re.compile(r"^(\w+)-\w+ \S+ 0+ \S+ \d+ +(/.*/(?:libc[.-][^/]*|ld-musl[^/
 
 
 def read(pid: int, names: Collection[str]) -> dict[str, str]:
-    """Those of `names` that are set. Empty for a static program, or without the right to read its memory."""
+    """Reads the variables `names` from the memory of a running process. It finds none in a static program, or without the
+    right to read the memory.
+    """
     try:
         libc = _LIBC.search(Path(f"/proc/{pid}/maps").read_text(errors="replace"))
-        if not libc or (slot := _slot(libc[2])) is None:
+        if not libc or (slot := _environ_slot(libc[2])) is None:
             return {}
         with open(f"/proc/{pid}/mem", "rb", buffering=0) as memory:
-            entries = _entries(memory.fileno(), int(libc[1], 16) + slot)
+            entries = _read_environ_entries(memory.fileno(), int(libc[1], 16) + slot)
     except (OSError, OverflowError, ValueError, struct.error):
         return {}
     pairs = (entry.decode(errors="replace").partition("=") for entry in entries)
@@ -29,11 +31,11 @@ def read(pid: int, names: Collection[str]) -> dict[str, str]:
 
 
 @cache
-def _slot(library: str) -> int | None:
-    return elf.slot(Path(library).read_bytes(), ("__environ", "_environ", "environ"))
+def _environ_slot(library: str) -> int | None:
+    return elf.find_variable_slot(Path(library).read_bytes(), ("__environ", "_environ", "environ"))
 
 
-def _entries(memory: int, slot: int) -> list[bytes]:
+def _read_environ_entries(memory: int, slot: int) -> list[bytes]:
     def pointer(address: int) -> int:
         return int(struct.unpack("<Q", os.pread(memory, 8, address))[0])
 

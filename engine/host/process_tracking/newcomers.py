@@ -21,6 +21,7 @@ class Origin(TypedDict):
 
 
 def origin(pid: int) -> Origin:
+    """Records where the process runs and who may start it again, to recognize its replacement later."""
     return {
         "process": processes.identity(pid),
         "parents": list(processes.ancestors(pid)),
@@ -30,8 +31,10 @@ def origin(pid: int) -> Origin:
     }
 
 
-def since(old: Origin, ticks: int) -> Iterator[int]:
-    """Yields what the run, or the node's parents in its folder, have started since then. Start scripts count too."""
+def started_since(old: Origin, ticks: int) -> Iterator[int]:
+    """Yields the pids that the run, or the ended node's parents in its folder, have started since `ticks`. Start scripts
+    count too.
+    """
     if processes.status(old["process"]) != "gone":
         return
     for parent in dict.fromkeys((old["run"], *old["parents"])):
@@ -39,10 +42,10 @@ def since(old: Origin, ticks: int) -> Iterator[int]:
             with suppress(Unreachable, psutil.Error):
                 if processes.identity(pid)["started"] >= ticks:
                     family = [pid, *processes.descendants(pid)]
-                    if parent == old["run"] or any(_is_at(old, member) for member in family):
+                    if parent == old["run"] or any(_has_same_place(old, member) for member in family):
                         yield from family
 
 
-def _is_at(old: Origin, pid: int) -> bool:
+def _has_same_place(old: Origin, pid: int) -> bool:
     place = processes.link(f"/proc/{pid}/cwd"), os.fsdecode(read(pid, "cgroup"))
     return place == (old["folder"], old["groups"])

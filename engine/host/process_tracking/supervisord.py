@@ -35,7 +35,7 @@ class Program(TypedDict):
 
 
 def find(pid: int) -> Program | None:
-    """Returns None where no supervisord has started the process, or where that can't be read."""
+    """Returns the supervisord program that the process belongs to, or None if there is none or it can't be read."""
     with suppress(psutil.Error, OSError, KeyError, StopIteration, ValueError, configparser.Error):
         process = psutil.Process(pid)
         daemon = next(p for p in process.parents() if "supervisord" in " ".join(p.cmdline()[:3]))
@@ -69,18 +69,18 @@ def _settings(daemon: psutil.Process) -> configparser.RawConfigParser:
 
 
 def state(program: Program) -> str:
-    """Such as RUNNING or FATAL; "" where supervisord can't be asked."""
+    """Returns the program's state, such as RUNNING or FATAL, or "" if supervisord can't be asked."""
     found = re.search(r"statename</name>\s*<value><string>([A-Z]+)", _call(program, "getProcessInfo"))
     return found[1] if found else ""
 
 
 def start(program: Program) -> None:
-    """Does not wait, and does nothing to a program that runs."""
+    """Asks supervisord to start the program, without waiting. A running program is left alone."""
     _call(program, "startProcess", "<boolean>0</boolean>")
 
 
 def _call(program: Program, method: str, *more: str) -> str:
-    """Returns the XML-RPC answer, or "". It contacts only this host."""
+    """Calls an XML-RPC method of supervisord for the program, and returns the answer or "". It contacts only this host."""
     values = f"<string>{html.escape(program['name'])}</string>", *more
     params = "".join(f"<param><value>{value}</value></param>" for value in values)
     body = f"<methodCall><methodName>supervisor.{method}</methodName><params>{params}</params></methodCall>".encode()

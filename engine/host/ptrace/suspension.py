@@ -72,7 +72,7 @@ def refuse_crash(main: Identity) -> None:
 
 
 def _stop_all(main: Identity, *, kill_at_exit: bool) -> list[Identity]:
-    """Returns the stopped processes, `main` first. A process may start another one until it has stopped."""
+    """Stops the process and its descendants, also those that start meanwhile, and returns them with `main` first."""
     stopped: list[Identity] = []
     while new := [process for process in _family(main) if process not in stopped]:
         for process in new:
@@ -86,10 +86,12 @@ def _stop_all(main: Identity, *, kill_at_exit: bool) -> list[Identity]:
 
 
 def _family(main: Identity) -> list[Identity]:
-    """Leaves out the orphans of chaosboard's ephemeral container, which the kernel has made children of `main`."""
+    """Returns `main` and its descendants, without the orphans of chaosboard's ephemeral container that `main` has
+    adopted.
+    """
 
     def groups(pid: int) -> str:
         return hierarchies.read(Path(f"/proc/{pid}/cgroup"))
 
     ours = {groups(os.getpid())} - {groups(main["pid"])}
-    return [process for process in processes.grown([main]) if groups(process["pid"]) not in ours]
+    return [process for process in processes.current_family([main]) if groups(process["pid"]) not in ours]

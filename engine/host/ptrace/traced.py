@@ -18,8 +18,9 @@ STOP_TIMEOUT = 5.0  # seconds for a thread to stand still
 
 
 @contextlib.contextmanager
-def still(pid: int) -> Iterator[list[int]]:
-    """All threads of `pid` stand still; yields the address of the next instruction of each. Raises EngineError.
+def pause_threads(pid: int) -> Iterator[list[int]]:
+    """Pauses all threads of `pid` for the block, and yields the address of each one's next instruction. Raises
+    EngineError.
 
     For the thread that calls it: the kernel lets no other one work on the process.
     """
@@ -62,7 +63,7 @@ def _seize(pid: int, held: dict[int, int], options: int) -> None:
                 continue
             held[thread] = 0
             libc.ptrace(_INTERRUPT, thread, None, None)
-            held[thread] = _wait(thread)
+            held[thread] = _wait_for_stop(thread)
 
 
 def kill(pid: int) -> None:
@@ -83,8 +84,8 @@ def kill(pid: int) -> None:
         raise EngineError(f"Can't kill pid {pid} through ptrace: {os.strerror(errors[0])}.", "Use agents.")
 
 
-def _wait(thread: int) -> int:
-    """The signal at which the thread stopped, if it did not stop for us."""
+def _wait_for_stop(thread: int) -> int:
+    """Waits until the thread stops, and returns the signal that it was about to get, or 0."""
     end = time.monotonic() + STOP_TIMEOUT
     while time.monotonic() < end:
         stopped, status = os.waitpid(thread, os.WNOHANG | _ALL_THREADS)

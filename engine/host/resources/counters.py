@@ -21,7 +21,9 @@ class Counters:
 
 
 class Source(NamedTuple):
-    """`read` may raise EngineError. It returns None when the driver must find a new source, as after an exit."""
+    """A way to read a node's counters. `read` may raise EngineError, and returns None when the driver must find a new
+    source, as after an exit.
+    """
 
     read: Callable[[], Counters | None]
     pause: float = 0.0  # seconds between two readings, at least; only a source that never waits has none

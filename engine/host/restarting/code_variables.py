@@ -19,5 +19,7 @@ _ANY = re.compile("|".join(_BY_READER.values()))
 
 
 def runs_code(name: str) -> bool:
-    """npm reads its variables in any case, all others in capitals."""
+    """Returns whether this environment variable can make a program run other code. Only npm reads its variables in any
+    case.
+    """
     return bool(_ANY.fullmatch(name.upper() if name.lower().startswith("npm_config_") else name))

@@ -43,13 +43,13 @@ class Given(NamedTuple):
     environ: dict[str, str]
 
 
-def given(
+def read_original_command(
     pid: int,
     restart_command: list[str] | None = None,
     login: tuple[str, str] = ("", ""),
     told: Sequence[str] = (),
 ) -> Given:
-    """The arguments and environment to start the process `pid` again; `restart_command` replaces the arguments.
+    """Returns the arguments and environment that start the process `pid` again. `restart_command` replaces the arguments.
 
     `login` is the user and the password of the service, for a server that is asked for its arguments.
     `told` is its answer, if another host has asked it.
@@ -64,12 +64,12 @@ def given(
     title = _title(pid)  # after them: a program that has just started may overwrite them now
     if not title:
         return intact
-    kept = environ if environ and not _has_lost_environment(pid) else _environment(process)
-    return Given(restart_command or _behind(pid, title, login, told), kept)
+    kept = environ if environ and not _has_lost_environment(pid) else _login_environment(process)
+    return Given(restart_command or _recover_arguments(pid, title, login, told), kept)
 
 
 def _title(pid: int) -> str:
-    """The single text that replaced the arguments; "" where they are intact.
+    """Returns the process title that has replaced the arguments, or "" if they are intact.
 
     A title of one word shows by what it has overwritten, or because an interpreter would have a script.
     """
@@ -87,7 +87,7 @@ def _title(pid: int) -> str:
 
 
 def _has_lost_environment(pid: int) -> bool:
-    """The environment follows the arguments in memory, and most programs take its room for their title too."""
+    """Returns whether a process title has overwritten the environment, which follows the arguments in memory."""
     try:
         variables = Path(f"/proc/{pid}/environ").read_bytes()
     except OSError:
@@ -95,8 +95,8 @@ def _has_lost_environment(pid: int) -> bool:
     return bool(variables) and (b"\0\0" in variables or not re.match(rb"[^\0\s=]+=", variables))
 
 
-def _behind(pid: int, title: str, login: tuple[str, str], told: Sequence[str]) -> list[str]:
-    """The arguments behind a title. Raises Refused."""
+def _recover_arguments(pid: int, title: str, login: tuple[str, str], told: Sequence[str]) -> list[str]:
+    """Returns the arguments that a process title has replaced. Raises Refused if they can't be found."""
     if match := re.match(r"nginx: master process (.+)", title):
         return shlex.split(match[1])
     for store in stores.load_parts("command_line"):
@@ -105,7 +105,7 @@ def _behind(pid: int, title: str, login: tuple[str, str], told: Sequence[str]) -
     raise HiddenCommandLine(pid)
 
 
-def _environment(process: psutil.Process) -> dict[str, str]:
+def _login_environment(process: psutil.Process) -> dict[str, str]:
     """A login environment for the user of a process, in place of its own, which is lost."""
     user = process.uids().effective
     try:

@@ -29,10 +29,10 @@ _SEIZE, _INTERRUPT, _WALL = 0x4206, 0x4207, 0x40000000  # ptrace(2), waitpid(2)
 
 
 def keep_down(place: Place, alive: Callable[[], bool]) -> None:
-    """Holds or kills whatever takes the place, as long as `alive()`."""
+    """Holds or kills each process that starts in the place of the ended one, while `alive()`."""
     searched = rests_until = 0.0
 
-    def started() -> list[int]:
+    def find_successors() -> list[int]:
         nonlocal searched, rests_until
         if time.monotonic() < rests_until:
             return []
@@ -44,11 +44,11 @@ def keep_down(place: Place, alive: Callable[[], bool]) -> None:
             searched = time.monotonic()
         return [successor] if successor else []
 
-    hold_all(place, started, alive)
+    hold_all(place, find_successors, alive)
 
 
 def hold_all(place: Place, started: Callable[[], list[int]], alive: Callable[[], bool]) -> None:
-    """As `keep_down`, for the processes that `started` finds."""
+    """Holds each process that `started` finds while `alive()`. One that listens already, or can't be held, is killed."""
     hurry()  # the supervisor must not be quicker, also on a busy machine
     held = set[int]()
     while alive():
@@ -63,7 +63,7 @@ def hold_all(place: Place, started: Callable[[], list[int]], alive: Callable[[],
 
 
 def _has_ended(pid: int) -> bool:
-    """A short command of a wrapper may end before it is held, and stay a zombie."""
+    """Returns whether the process is gone or a zombie, as a wrapper's short command may be before it is held."""
     try:
         return processes.status(processes.identity(pid)) == "gone"
     except Unreachable:
@@ -77,7 +77,7 @@ def _family(pid: int) -> list[int]:
 
 
 def hold(pid: int) -> bool:
-    """Whether all threads of the process are stopped until this one ends."""
+    """Stops all threads of the process by ptrace until this process ends, and returns whether that worked."""
     if sys.platform != "linux":
         return False
     libc = ctypes.CDLL(None, use_errno=True)
@@ -107,7 +107,7 @@ def kill(pid: int) -> None:
 
 
 def _reap() -> None:
-    """Lets the supervisors of held processes that ended hear of it."""
+    """Collects the exits of held processes, so that their supervisors learn of them."""
     with contextlib.suppress(ChildProcessError):
         while os.waitpid(-1, os.WNOHANG | _WALL)[0]:
             pass

@@ -44,7 +44,7 @@ def capture(pid: int) -> Standing:
         return {}
     standing: Standing = {}
     with contextlib.suppress(OSError):
-        standing["limits"] = _limits(pid) | _lowered(pid)
+        standing["limits"] = _limits(pid) | _limits_before_fault(pid)
     with contextlib.suppress(OSError):
         standing["priority"] = os.getpriority(os.PRIO_PROCESS, pid)
         standing["processors"] = sorted(os.sched_getaffinity(pid))
@@ -52,7 +52,7 @@ def capture(pid: int) -> Standing:
         standing["umask"] = int(status_line(pid, "Umask") or "-1", 8)
         standing["memberships"] = memberships(pid)
     with contextlib.suppress(EngineError):
-        places = hierarchies.places(pid)
+        places = hierarchies.group_directories(pid)
         standing["groups"] = [str(group) for group in places if not group.name.startswith(hierarchies.PREFIX)]
     return standing
 
@@ -67,8 +67,8 @@ def _limits(pid: int) -> dict[str, list[int]]:
     return limits
 
 
-def _lowered(pid: int) -> dict[str, list[int]]:
-    """Its limit of open files before an active fault lowered it."""
+def _limits_before_fault(pid: int) -> dict[str, list[int]]:
+    """Returns the process's limit of open files from before an active fault lowered it, if one did."""
     for path in (state.root() / "undo").glob("*.json"):
         record = state.read(path) or {}
         if record.get("fault") == "descriptors":
@@ -79,7 +79,7 @@ def _lowered(pid: int) -> dict[str, list[int]]:
 
 
 def memberships(pid: int) -> list[int]:
-    """The groups of its user besides the main one."""
+    """Returns the supplementary groups of the process."""
     return [int(group) for group in status_line(pid, "Groups").split()]
 
 
@@ -91,7 +91,7 @@ def status_line(pid: int | str, name: str) -> str:
     return ""
 
 
-def holds(capability: int, pid: int | str = "self") -> bool:
+def has_capability(capability: int, pid: int | str = "self") -> bool:
     """Whether a process holds a right of root, by its number in capability(7)."""
     try:
         return bool(int(status_line(pid, "CapEff") or "0", 16) >> capability & 1)
@@ -99,7 +99,7 @@ def holds(capability: int, pid: int | str = "self") -> bool:
         return False
 
 
-def assuming(wanted: Standing, user: int | None, group: int | None) -> Callable[[], None] | None:
+def make_attribute_setter(wanted: Standing, user: int | None, group: int | None) -> Callable[[], None] | None:
     """A function that gives a new process these attributes; None where it inherits all of them from this one.
 
     It runs between fork and exec, so it makes nothing but system calls. It ignores those that are not permitted.
@@ -113,11 +113,11 @@ def assuming(wanted: Standing, user: int | None, group: int | None) -> Callable[
     if user is None and not differs:
         return None
 
-    def assume() -> None:
+    def set_attributes() -> None:
         for file in files:
-            _say(file, b"0")
+            _try_write(file, b"0")
         if "memory" in differs:
-            _say("/proc/self/oom_score_adj", differs["memory"].encode())
+            _try_write("/proc/self/oom_score_adj", differs["memory"].encode())
         with contextlib.suppress(OSError):
             if "processors" in differs:
                 os.sched_setaffinity(0, differs["processors"])
@@ -132,10 +132,10 @@ def assuming(wanted: Standing, user: int | None, group: int | None) -> Callable[
             os.setregid(group, group)
             os.setreuid(user, user)
 
-    return assume
+    return set_attributes
 
 
-def _say(file: str, text: bytes) -> None:
+def _try_write(file: str, text: bytes) -> None:
     with contextlib.suppress(OSError):
         descriptor = os.open(file, os.O_WRONLY)
         os.write(descriptor, text)

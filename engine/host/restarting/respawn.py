@@ -21,7 +21,7 @@ from engine.host.process_tracking import command_check, descriptors
 from engine.host.processes import Identity, describe, identity, link, status, wait_for_exec
 from engine.host.restarting import kernel_attributes as standing
 from engine.host.restarting import restartable, start_directory
-from engine.host.restarting.command_lines import REMEDY, HiddenCommandLine, given
+from engine.host.restarting.command_lines import REMEDY, HiddenCommandLine, read_original_command
 from engine.state import OWNER, PART, usual_umask
 
 _children: "deque[tuple[Identity, subprocess.Popen[bytes]]]" = deque(maxlen=256)  # the latest of `start`
@@ -62,7 +62,7 @@ def capture(
         if why and not restart_command:
             raise Refused(f"{describe(pid)} {why}, so chaosboard would not be able to restart it.", REMEDY)
         as_root = bool(why) or restartable.was_root(pid)
-        argv, environ = given(pid, restart_command, login, told)
+        argv, environ = read_original_command(pid, restart_command, login, told)
         with process.oneshot():
             launch: Launch = {
                 "argv": argv,
@@ -82,7 +82,10 @@ def capture(
         ) from None
     if not launch["argv"]:
         raise Refused(f"{describe(pid)} has no command line, so chaosboard would not be able to restart it.")
-    if not restart_command and (first := start_directory.of(argv, environ, launch["cwd"])) != launch["cwd"]:
+    if (
+        not restart_command
+        and (first := start_directory.find_start_directory(argv, environ, launch["cwd"])) != launch["cwd"]
+    ):
         launch["started_in"] = first
     launch["program"] = link(f"/proc/{pid}/exe").removesuffix(" (deleted)") or launch["argv"][0]
     if restart_command:
@@ -91,17 +94,19 @@ def capture(
         _check_own_command(pid, launch)
     if not restart_command and (before := under_exec.prefix(pid)):
         launch["argv"], launch["program"] = [*before, executable(launch) or argv[0], *argv[1:]], ""
-    launch["output"] = _regular(f"/proc/{pid}/fd/1")
-    launch["errors"] = _regular(f"/proc/{pid}/fd/2")
+    launch["output"] = _linked_regular_file(f"/proc/{pid}/fd/1")
+    launch["errors"] = _linked_regular_file(f"/proc/{pid}/fd/2")
     _check_logs(pid, launch)
     launch["standing"] = standing.capture(pid)
-    if scope := scopes.of(pid):
+    if scope := scopes.scope_with_limits(pid):
         launch["scope"] = scope
     return launch
 
 
 def _check_logs(pid: int, launch: Launch) -> None:
-    """Another user may have opened the log for the process, as a shell does for `sudo -u app server > log`."""
+    """Raises Refused if this user can't write to the process's log files. Another user may have opened them, as in `sudo
+    -u app server > log`.
+    """
     for log in (launch["output"], launch["errors"]):
         if log and os.path.exists(log) and not os.access(log, os.W_OK):
             raise Refused(
@@ -134,7 +139,9 @@ def _leads_to(name: str, program: str, running: str) -> bool:
 
 
 def _why_moved(launch: Launch) -> str:
-    """A process follows its directory when that is moved, but the whole paths in its arguments don't."""
+    """Returns a reason if the arguments name the process's former directory, which was moved or deleted since, or else
+    "".
+    """
     before = launch["environ"].get("PWD", "")
     if os.path.isabs(before) and not os.path.exists(before) and f"{before}/" in " ".join(launch["argv"]):
         return f"names a directory that was moved or deleted, {before}"
@@ -162,7 +169,7 @@ def _check_restart_command(pid: int, launch: Launch) -> None:
 
 
 def start(launch: Launch, pid_file: Path | None = None) -> Identity:
-    """Starts what `capture` saw (argv, cwd, environ, uid, gid, output, standing) in a session of its own.
+    """Starts a captured process again, in a session of its own, and returns its identity.
 
     The new pid is in `pid_file` before the program begins.
     """
@@ -183,7 +190,7 @@ def start(launch: Launch, pid_file: Path | None = None) -> Identity:
                 stderr=errors,
                 start_new_session=True,
                 umask=wanted.get("umask", usual_umask()),
-                preexec_fn=_first(pid_file, standing.assuming(wanted, *other)),
+                preexec_fn=_make_preexec(pid_file, standing.make_attribute_setter(wanted, *other)),
             )
         except (OSError, subprocess.SubprocessError) as error:
             why = (
@@ -223,7 +230,7 @@ def _reap(child: "subprocess.Popen[bytes]") -> None:
     child.wait()
 
 
-def started_again(launch: Launch, old: Identity, but: Collection[int] = ()) -> Identity | None:
+def find_unrecorded_start(launch: Launch, old: Identity, but: Collection[int] = ()) -> Identity | None:
     """A process that `start` made from `launch` after `old`, but whose starter died before it could record that.
 
     `but` are processes of other nodes.
@@ -237,7 +244,7 @@ def started_again(launch: Launch, old: Identity, but: Collection[int] = ()) -> I
             process = psutil.Process(pid)
             if process.cwd() not in (launch["cwd"], launch.get("started_in")) or status(candidate) == "gone":
                 continue
-            if given(pid) == (launch["argv"], launch["environ"]):
+            if read_original_command(pid) == (launch["argv"], launch["environ"]):
                 return candidate
         except (EngineError, OSError, psutil.Error):
             continue
@@ -245,7 +252,9 @@ def started_again(launch: Launch, old: Identity, but: Collection[int] = ()) -> I
 
 
 def executable(launch: Launch) -> str | None:
-    """A script runs by its own name, so that its interpreter is found as before."""
+    """Returns the program's path if the command has only its name, or else None. A script runs by its own name, so that
+    its interpreter is found as before.
+    """
     program = launch.get("program") or ""
     first = launch["argv"][0]
     if os.path.sep in first or not program:
@@ -253,8 +262,8 @@ def executable(launch: Launch) -> str | None:
     return program if os.path.basename(program) == os.path.basename(first) else None
 
 
-def _first(pid_file: Path | None, assume: Callable[[], None] | None) -> Callable[[], None] | None:
-    """What a new process does before it becomes the program."""
+def _make_preexec(pid_file: Path | None, assume: Callable[[], None] | None) -> Callable[[], None] | None:
+    """Returns the function that a new process runs before exec: it writes the pid file, and then calls `assume`."""
     if pid_file is None:
         return assume
 
@@ -302,6 +311,6 @@ def start_part(module: str, part: str, folder: Path) -> None:
         )
 
 
-def _regular(path: str) -> str:
+def _linked_regular_file(path: str) -> str:
     file = link(path).removesuffix(" (deleted)")
     return file if file.startswith("/") and os.path.isfile(file) else ""

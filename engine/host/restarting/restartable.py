@@ -15,7 +15,7 @@ import psutil
 from engine import kinds
 from engine.host.network import ports
 from engine.host.processes import ancestors, link, short
-from engine.host.restarting.kernel_attributes import holds, memberships
+from engine.host.restarting.kernel_attributes import has_capability, memberships
 
 DELETED = " (deleted)"
 _FIRST_FREE_PORT = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
@@ -23,30 +23,32 @@ _BIND_ANY_PORT = 10  # the number of CAP_NET_BIND_SERVICE
 
 
 def why_not(pid: int) -> str:
-    """The reason, which begins with a verb; "" where nothing speaks against it. Raises psutil.Error."""
+    """Returns why the process could not be started again, as a phrase that begins with a verb, or "". Raises
+    psutil.Error.
+    """
     process = psutil.Process(pid)
     argv = process.cmdline()
     return (
-        _elsewhere(pid)
-        or _deleted(pid)
-        or _launched(argv)
-        or _changed_user(process)
-        or _locked_out(process)
-        or _given_sockets(process)
-        or _given_standard_input(pid)
-        or _forked(process, argv)
+        _why_other_root(pid)
+        or _why_files_deleted(pid)
+        or _why_needs_launcher(argv)
+        or _why_user_changed(process)
+        or _why_user_locked_out(process)
+        or _why_sockets_inherited(process)
+        or _why_input_is_piped(pid)
+        or _why_fork_not_replaced(process, argv)
     )
 
 
-def _elsewhere(pid: int) -> str:
-    """A container and a jail have a root directory of their own, in which the program was started."""
+def _why_other_root(pid: int) -> str:
+    """Returns a reason if the process was started in a container or a chroot, or else ""."""
     if _has_other(pid, "ns/pid") or (_has_other(pid, "root/.") and not _is_chrooted_by_itself(pid)):
         return "runs in a container or a chroot"
     return ""
 
 
 def _has_other(pid: int, what: str) -> bool:
-    """False also where it may not be seen."""
+    """Returns whether the entry `what` in /proc differs between `pid` and this process. False if it can't be read."""
     try:
         return not os.path.samestat(os.stat(f"/proc/{pid}/{what}"), os.stat(f"/proc/self/{what}"))
     except OSError:
@@ -63,12 +65,12 @@ def _is_chrooted_by_itself(pid: int) -> bool:
     return same and root != "/" and not program.is_relative_to(root)
 
 
-def _launched(argv: list[str]) -> str:
+def _why_needs_launcher(argv: list[str]) -> str:
     is_launched = any(word in argv for _, kind in kinds.every() for word in kind.launched)
     return "gets its settings from its launcher" if is_launched else ""
 
 
-def _deleted(pid: int) -> str:
+def _why_files_deleted(pid: int) -> str:
     program, folder = link(f"/proc/{pid}/exe"), link(f"/proc/{pid}/cwd")
     if program.endswith(DELETED) and not Path(program.removesuffix(DELETED)).exists():
         return f"runs a program that was deleted, {program.removesuffix(DELETED)}"
@@ -77,7 +79,7 @@ def _deleted(pid: int) -> str:
     return ""
 
 
-def _changed_user(process: psutil.Process) -> str:
+def _why_user_changed(process: psutil.Process) -> str:
     user = process.uids()
     if user.real != user.effective and not _is_setuid(process.pid):
         return "changed its user after it was started"
@@ -87,19 +89,19 @@ def _changed_user(process: psutil.Process) -> str:
 
 
 def was_root(pid: int) -> bool:
-    """Whether it did what only root may, opened a port or changed its root directory, and gave that right up."""
+    """Returns whether the process began as root and dropped that right, as shown by a privileged port or its own chroot."""
     if sys.platform != "linux" or psutil.Process(pid).uids().effective == 0:
         return False
     if _has_other(pid, "root/."):
         return _is_chrooted_by_itself(pid)
-    if holds(_BIND_ANY_PORT, pid):
+    if has_capability(_BIND_ANY_PORT, pid):
         return False
     first_free = int(_FIRST_FREE_PORT.read_text()) if _FIRST_FREE_PORT.exists() else 1024
     return any(port < first_free for port in ports.held_by([pid], ports.sockets(pid, ports.TCP)))
 
 
-def _locked_out(process: psutil.Process) -> str:
-    """A user who may not reach the program or its directory: another user started it."""
+def _why_user_locked_out(process: psutil.Process) -> str:
+    """Returns a reason if the process's user may not reach its program or directory, so another user started it."""
     if was_root(process.pid) or user_may_start(process.pid, link(f"/proc/{process.pid}/exe")):
         return ""
     return "runs as a user who may not start it"
@@ -123,15 +125,17 @@ def _is_setuid(pid: int) -> bool:
         return False
 
 
-def _given_sockets(process: psutil.Process) -> str:
-    """Socket activation: sd_listen_fds(3)."""
+def _why_sockets_inherited(process: psutil.Process) -> str:
+    """Returns a reason if the process got its sockets by socket activation (sd_listen_fds(3)), or else ""."""
     if process.environ().get("LISTEN_PID") == str(process.pid):
         return "inherited its sockets from its parent"
     return ""
 
 
-def _given_standard_input(pid: int) -> str:
-    """A pipe from another program, as in `producer | consumer`; what a supervisor holds is no such thing."""
+def _why_input_is_piped(pid: int) -> str:
+    """Returns a reason if the process reads another program's output, as in `producer | consumer`. A supervisor's pipe
+    doesn't count.
+    """
     pipe = link(f"/proc/{pid}/fd/0")
     if not pipe.startswith("pipe:"):
         return ""
@@ -144,8 +148,10 @@ def _given_standard_input(pid: int) -> str:
     return ""
 
 
-def _forked(process: psutil.Process, argv: list[str]) -> str:
-    """A worker that its parent forked has the parent's command line: that would start a second parent."""
+def _why_fork_not_replaced(process: psutil.Process, argv: list[str]) -> str:
+    """Returns a reason if the process is a fork that its parent won't replace. Its command line would start a second
+    parent.
+    """
     parent = process.parent()
     if parent is None or parent.pid == 1 or parent.cmdline() != argv or is_worker(process.pid):
         return ""
@@ -153,7 +159,7 @@ def _forked(process: psutil.Process, argv: list[str]) -> str:
 
 
 def is_worker(pid: int) -> bool:
-    """Whether it is one of a pool that its parent keeps full.
+    """Returns whether the process is one of a pool that its parent keeps full.
 
     It shares its listening sockets with its parent then, or its command line with its parent and a sibling.
     """

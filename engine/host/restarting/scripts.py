@@ -20,25 +20,26 @@ _MAY_LEAVE = re.compile(r"\b(break|exit|return|trap|errexit)\b|(?<!\S)-\w*e\w*\b
 
 def repeats_forever(pid: int) -> bool:
     """Whether a shell ends with a loop that nothing leaves, and starts nothing in the background."""
-    script = _COMMENT.sub("", _script(pid))
+    script = _COMMENT.sub("", _read_shell_script(pid))
     return bool(_ENDLESS_LOOP.search(_MERE_WAIT.sub("", script))) and not _MAY_LEAVE.search(script)
 
 
 def has_moved_on(pid: int, since: int) -> bool:
-    """Whether a shell without a loop is still busy with a command that it began before `since` (ticks).
+    """Returns whether a shell won't restart a process that has ended.
 
-    It then ran the process that has ended in the background, and does not care about its end.
+    That is so if its script has no loop, and it is still busy with a command from before `since` (ticks): the process
+    then ran in the background.
     """
     with contextlib.suppress(Unreachable):
         children = [processes.identity(child) for child in processes.children(pid)]
         living = [child for child in children if processes.status(child) != "gone"]
         if living and all(child["started"] < since for child in children):
-            script = _script(pid)
+            script = _read_shell_script(pid)
             return bool(script) and not _MAY_REPEAT.search(_MERE_WAIT.sub("", _COMMENT.sub("", script)))
     return False
 
 
-def _script(pid: int) -> str:
+def _read_shell_script(pid: int) -> str:
     """The commands of a shell; "" for another program, and where they can't be read."""
     with contextlib.suppress(OSError, psutil.Error):
         process = psutil.Process(pid)

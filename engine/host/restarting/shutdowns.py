@@ -17,16 +17,18 @@ from engine.host.processes import Identity
 
 
 def signal_for(process: Identity, kind: str = "") -> signal.Signals:
-    """The one that shuts it down gracefully. `kind` is that of its service."""
+    """Returns the signal that shuts the process down gracefully. `kind` is the kind of its service."""
     with suppress(psutil.Error):
-        return kinds.serving(psutil.Process(process["pid"]).name(), kind).shutdown_signal
+        return kinds.find_by_program(psutil.Process(process["pid"]).name(), kind).shutdown_signal
     return signal.SIGTERM
 
 
 @contextmanager
-def noted(process: Identity) -> Iterator[None]:
-    """Around a shutdown. Raises EngineError if a rollback took it over, so that only one of the two starts the node."""
-    note, is_noted = _note(process), False
+def record_shutdown(process: Identity) -> Iterator[None]:
+    """Notes on disk that the block shuts the process down. Raises EngineError if a rollback took over, so that only one
+    of the two starts the node.
+    """
+    note, is_noted = _marker_file(process), False
     with suppress(OSError):  # rollbacks shut processes down, too, and need no disk
         note.parent.mkdir(parents=True, exist_ok=True)
         note.touch()
@@ -40,15 +42,15 @@ def noted(process: Identity) -> Iterator[None]:
 
 
 @contextmanager
-def taken_over(process: Identity) -> Iterator[bool]:
-    """Whether a shutdown of the process has begun and not ended. Then the block must end it."""
-    taken = _note(process).with_suffix(".taken")
+def take_over_shutdown(process: Identity) -> Iterator[bool]:
+    """Yields whether a shutdown of the process has begun and not ended. If so, the block must finish it."""
+    taken = _marker_file(process).with_suffix(".taken")
     with suppress(OSError):
-        _note(process).rename(taken)
-    yield taken.exists() or _note(process).exists()
+        _marker_file(process).rename(taken)
+    yield taken.exists() or _marker_file(process).exists()
     with suppress(OSError):
         taken.unlink()
 
 
-def _note(process: Identity) -> Path:
+def _marker_file(process: Identity) -> Path:
     return state.root() / "started" / f"{process['pid']}-{process['started']}.shutdown"

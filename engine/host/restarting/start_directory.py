@@ -11,9 +11,11 @@ from collections.abc import Iterator, Mapping, Sequence
 _DIRECTORY_OPTION = re.compile(r"-D|--?[\w.-]*(dir|directory|data|path)|PGDATA", re.IGNORECASE)
 
 
-def of(argv: Sequence[str], environ: Mapping[str, str], cwd: str) -> str:
-    """`cwd`, unless a relative path is missing there and is found from where the process may have begun."""
-    settings = [*_settings(argv), ("PGDATA", environ.get("PGDATA", ""))]
+def find_start_directory(argv: Sequence[str], environ: Mapping[str, str], cwd: str) -> str:
+    """Returns the directory in which the process started. That is `cwd`, unless its relative paths fit another directory
+    better.
+    """
+    settings = [*_options_with_values(argv), ("PGDATA", environ.get("PGDATA", ""))]
     relative = [(option, path) for option, path in settings if path and not os.path.isabs(path)]
     missing = [(option, path) for option, path in relative if not os.path.lexists(os.path.join(cwd, path))]
     shell = environ.get("PWD", "")  # may be missing, or be that of an ancestor
@@ -29,7 +31,7 @@ def of(argv: Sequence[str], environ: Mapping[str, str], cwd: str) -> str:
     return cwd
 
 
-def _settings(argv: Sequence[str]) -> Iterator[tuple[str, str]]:
+def _options_with_values(argv: Sequence[str]) -> Iterator[tuple[str, str]]:
     """Each word with the option before it, for `--dir data`, `--dir=data` and `-Ddata`."""
     for before, word in zip(["", *argv], argv, strict=False):
         if not word.startswith("-"):

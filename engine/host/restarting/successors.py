@@ -53,10 +53,10 @@ class Place(TypedDict):
 
 
 def capture(family: list[Identity]) -> Place:
-    """The place of a process and its descendants. Raises Unreachable where it is gone."""
+    """Records how to recognize a successor of the process and its descendants. Raises Unreachable if it is gone."""
     pid = family[0]["pid"]
     pids = [process["pid"] for process in family]
-    serving = {} if networks.elsewhere(pid) else ports.endpoints("self", ports.TCP)
+    serving = {} if networks.is_in_other_network(pid) else ports.endpoints("self", ports.TCP)
     try:
         endpoints = ports.held_by(pids, serving)
         numbers = (
@@ -71,7 +71,7 @@ def capture(family: list[Identity]) -> Place:
             "endpoints": endpoints,
             "since": ticks(),
             "port_variables": {name: value for name, value in _environment(pid).items() if value in numbers},
-            "script": _script(pid),
+            "script": _relative_script_path(pid),
         }
     except (ProcessLookupError, psutil.NoSuchProcess):
         raise Unreachable(
@@ -82,14 +82,14 @@ def capture(family: list[Identity]) -> Place:
 def _possible_supervisors(pid: int) -> Iterator[int]:
     """Yields the ancestors up to a part of chaosboard. What runs above that restarts the part, and not the node."""
     for ancestor in ancestors(pid):
-        if _started_by(ancestor, pid):
+        if _is_not_just_adopter(ancestor, pid):
             yield ancestor
         if state.PART in _environment(ancestor):
             return
 
 
-def _started_by(ancestor: int, pid: int) -> bool:
-    """False for the first process of the host where it only adopted `pid`, as it does all orphans."""
+def _is_not_just_adopter(ancestor: int, pid: int) -> bool:
+    """Returns False if `ancestor` is pid 1 and has only adopted `pid` as an orphan."""
     return ancestor != 1 or os.getsid(pid) == os.getsid(1)
 
 
@@ -105,14 +105,14 @@ def successor(place: Place, since: int | None = None, but: Collection[int] = ())
     heirs = [pid for pid in young if supervisor and is_alike(place, pid) and started_by(supervisor, pid)]
     if len(heirs) == 1 or not place["endpoints"]:
         return next(iter(_eldest(heirs)), 0)
-    serving = _serving(place)
+    serving = _current_listeners(place)
     listeners = [pid for pid in young if ports.held_by([pid], serving)]
     both = [pid for pid in heirs if pid in listeners]
     return next((pid for pids in (both, heirs, listeners) for pid in _eldest(pids)), 0)
 
 
 def newest_child(place: Place, stand_in: int = 0) -> int:
-    """As `successor`, but only what the supervisor started: quick enough to be asked all the time.
+    """Returns the successor that the supervisor has started, or 0. Unlike `successor`, it is quick enough for polling.
 
     `stand_in` is what chaosboard started in its place, which may run below the supervisor, too.
     """
@@ -129,13 +129,13 @@ def newest_child(place: Place, stand_in: int = 0) -> int:
 
 
 def is_alike(place: Place, pid: int) -> bool:
-    """Whether a process has the command line of the one of the place.
+    """Returns whether `pid` has the same command line as the process that `place` describes.
 
     One supervisor may run `node app.js` for several services. Another port or another app.js tells them apart.
     """
-    if _line(pid) != place["line"]:
+    if _command_digest(pid) != place["line"]:
         return False
-    environment, files = _environment(pid), {place.get("script", ""), _script(pid)} - {""}
+    environment, files = _environment(pid), {place.get("script", ""), _relative_script_path(pid)} - {""}
     variables = place.get("port_variables", {})
     return len(files) <= 1 and all(environment.get(name, port) == port for name, port in variables.items())
 
@@ -147,7 +147,7 @@ def _environment(pid: int) -> dict[str, str]:
         return {}
 
 
-def _script(pid: int) -> str:
+def _relative_script_path(pid: int) -> str:
     with contextlib.suppress(psutil.Error):
         process = psutil.Process(pid)
         paths = (
@@ -159,22 +159,22 @@ def _script(pid: int) -> str:
 
 def listens(place: Place, pid: int) -> bool:
     """Whether a process listens where the one of the place did."""
-    return bool(place["endpoints"]) and bool(ports.held_by([pid], _serving(place)))
+    return bool(place["endpoints"]) and bool(ports.held_by([pid], _current_listeners(place)))
 
 
-def _serving(place: Place) -> dict[str, str]:
-    """The sockets that listen now where the process did."""
+def _current_listeners(place: Place) -> dict[str, str]:
+    """Returns the sockets that now listen at the addresses of the ended process."""
     everywhere = ports.endpoints("self", ports.TCP)
     return {socket: endpoint for socket, endpoint in everywhere.items() if endpoint in place["endpoints"]}
 
 
 def _eldest(pids: list[int]) -> list[int]:
-    """Those that do not descend from others of them, the last that was started first."""
+    """Returns the pids that descend from none of the others, in reverse order: the newest first."""
     return [pid for pid in reversed(pids) if not set(ancestors(pid)) & set(pids)]
 
 
 def _started_since(since: int) -> list[int]:
-    """In the order of their start."""
+    """Returns the living pids that started at or after `since` (ticks), the oldest first."""
     found = []
     for pid in psutil.pids():
         try:
@@ -198,7 +198,7 @@ def is_supervised(place: Place, pid: int) -> bool:
     return supervisor > 0 and started_by(supervisor, pid)
 
 
-def awaited(place: Place, ended: Identity, killed: int) -> bool:
+def is_too_early_to_start(place: Place, ended: Identity, killed: int) -> bool:
     """Whether it is too early to start the process `ended` again, which was killed at `killed` (ticks).
 
     Its supervisor may still do so; and while its parent has not noticed its end, its pid file seems to be valid.
@@ -254,7 +254,7 @@ def _is_zombie(process: Identity) -> bool:
         return False
 
 
-def _line(pid: int) -> str:
+def _command_digest(pid: int) -> str:
     try:
         return _digest(psutil.Process(pid).cmdline())
     except psutil.Error:
@@ -266,7 +266,7 @@ def _digest(line: list[str]) -> str:
 
 
 def works(place: Place, family: list[Identity], released: int = 0, *, loading: bool = False) -> bool:
-    """Whether a successor and its descendants do what the process did: listen where it listened, or live on.
+    """Returns whether a successor has taken over: it listens where the ended process did, or has lived long enough.
 
     One that was held until `released` (ticks) gets its time to listen from then on.
     `loading` says that it has no port of its own, and its manager does not listen for it yet.
@@ -277,7 +277,7 @@ def works(place: Place, family: list[Identity], released: int = 0, *, loading: b
     ran = min(age, (ticks() - released) / TICKS_PER_SECOND)
     if not place["endpoints"]:
         return ran >= (START_TIMEOUT if loading else MIN_AGE)
-    listens = ports.held_by([process["pid"] for process in family], _serving(place))
+    listens = ports.held_by([process["pid"] for process in family], _current_listeners(place))
     return ran >= START_TIMEOUT or (age >= SETTLED and bool(listens))
 
 

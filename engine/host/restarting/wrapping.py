@@ -40,7 +40,7 @@ def namespace(pid: int, kind: str) -> str:
         return ""
 
 
-def elsewhere(pid: int) -> bool:
+def is_in_container(pid: int) -> bool:
     """Whether `pid` sees other files or processes than this process, as in a container."""
     return any(namespace(pid, kind) != namespace(os.getpid(), kind) for kind in ("mnt", "pid"))
 
@@ -52,7 +52,7 @@ def refuse_elsewhere(pid: int) -> None:
             f"{manager.name} starts {processes.short(pid)}, so chaosboard can't change its environment.",
             "Choose a fault that needs no restart.",
         )
-    if elsewhere(pid):
+    if is_in_container(pid):
         raise Refused(
             f"{describe(pid)} runs in a container, so chaosboard can't restart it from the host.",
             "Choose a node that runs on the host itself.",
@@ -73,12 +73,12 @@ def ports(node: Node, family: Sequence[Identity]) -> list[int]:
 
     The others may change with each start.
     """
-    open_ports = {port for ports_of_one in listening(family).values() for port in ports_of_one}
+    open_ports = {port for ports_of_one in ports_by_pid(family).values() for port in ports_of_one}
     own = node.own_endpoint[1]
     return [own] if own in open_ports else sorted(open_ports)
 
 
-def listening(family: Sequence[Identity]) -> dict[int, set[int]]:
+def ports_by_pid(family: Sequence[Identity]) -> dict[int, set[int]]:
     """The TCP ports of each listening process of a family, by pid."""
     pids = {member["pid"] for member in family}
     ports_of: dict[int, set[int]] = {}
@@ -88,8 +88,10 @@ def listening(family: Sequence[Identity]) -> dict[int, set[int]]:
     return ports_of
 
 
-def among_new(captured: Captured, carries: Carries) -> Carries:
-    """`carries`, asked only of what was started after the capture: to read all processes takes seconds on a busy host."""
+def limit_to_new_processes(captured: Captured, carries: Carries) -> Carries:
+    """Wraps the test `carries`, so that it skips processes from before the capture. Reading all takes seconds on a busy
+    host.
+    """
     since = captured.get("place", {}).get("since", 0)
 
     def is_new_and_carries(pid: int) -> bool:
@@ -100,10 +102,10 @@ def among_new(captured: Captured, carries: Carries) -> Carries:
     return is_new_and_carries
 
 
-def carrying(carries: Carries) -> list[int]:
-    """All pids in the environment of the fault, the oldest first."""
+def find_affected_pids(carries: Carries) -> list[int]:
+    """Returns all living pids that run in the fault's environment, as `carries` tells, the oldest first."""
     pids = [pid for pid in psutil.pids() if pid != os.getpid() and carries(pid)]
-    return sorted((pid for pid in pids if _alive(pid)), key=lambda pid: (_age(pid), pid))
+    return sorted((pid for pid in pids if _is_alive(pid)), key=lambda pid: (_start_ticks(pid), pid))
 
 
 def restart(
@@ -125,7 +127,7 @@ def restart(
     driver.start_in(node, captured, environ, before)
     started = time.monotonic()
     end = started + within
-    while trouble := _trouble(driver, node, captured, carries):
+    while trouble := _why_not_serving(driver, node, captured, carries):
         if time.monotonic() > end:
             raise EngineError(
                 f"{node.name} was started again for this fault, but {trouble} after {within:g} s.",
@@ -137,15 +139,15 @@ def restart(
         time.sleep(START_POLL_INTERVAL)
 
 
-def _trouble(driver: Any, node: Node, captured: Captured, carries: Carries) -> str:
+def _why_not_serving(driver: Any, node: Node, captured: Captured, carries: Carries) -> str:
     runs = driver.running(node, captured).gone
-    pids = set(carrying(among_new(captured, carries)))
+    pids = set(find_affected_pids(limit_to_new_processes(captured, carries)))
     if not runs:
         return "it has not started" if pids else ENDED
     if not pids:
         return "it runs as before, untouched,"
     wanted = captured["ports"]
-    serving = networks.listening(pids, min(pids))
+    serving = networks.listening_ports(pids, min(pids))
     closed = [str(port) for port in wanted if port not in serving]
     return f"it does not listen on port {join(closed)}" if closed else ""
 
@@ -155,8 +157,8 @@ def end(driver: Any, node: Node, captured: Captured, carries: Carries, grace: fl
 
     They get SIGTERM, and SIGKILL after `grace` or MAX_GRACE, whichever is shorter.
     """
-    grace, carries = min(grace, MAX_GRACE), among_new(captured, carries)
-    if carrying(carries):
+    grace, carries = min(grace, MAX_GRACE), limit_to_new_processes(captured, carries)
+    if find_affected_pids(carries):
         with contextlib.suppress(EngineError):
             now = driver.capture(node)
             if carries(driver.family(now)[0]["pid"]):
@@ -167,9 +169,12 @@ def end(driver: Any, node: Node, captured: Captured, carries: Carries, grace: fl
 
 
 def _end_all(carries: Carries, which: signal.Signals, patience: float) -> None:
+    """Sends the signal `which` to each process in the fault's environment, until all are gone or `patience` seconds have
+    passed.
+    """
     until = time.monotonic() + patience
     signaled: set[int] = set()
-    while (pids := carrying(carries)) and time.monotonic() < until:
+    while (pids := find_affected_pids(carries)) and time.monotonic() < until:
         for pid in set(pids) - signaled:
             with contextlib.suppress(Unreachable):
                 processes.send(identity(pid), which)
@@ -177,21 +182,21 @@ def _end_all(carries: Carries, which: signal.Signals, patience: float) -> None:
         time.sleep(STOP_POLL_INTERVAL)
 
 
-def _alive(pid: int) -> bool:
+def _is_alive(pid: int) -> bool:
     try:
         return status(identity(pid)) != "gone"
     except Unreachable:
         return False
 
 
-def _age(pid: int) -> int:
+def _start_ticks(pid: int) -> int:
     try:
         return identity(pid)["started"]
     except Unreachable:
         return 0
 
 
-def mapped(pid: int, text: str) -> bool:
+def has_mapped_file(pid: int, text: str) -> bool:
     """Whether a file with `text` in its path is mapped into `pid`."""
     try:
         return text.encode() in Path(f"/proc/{pid}/maps").read_bytes()

@@ -25,8 +25,8 @@ def pids_at(host: str, port: int) -> set[int]:
         return processes.listeners(port)
     if not (sockets := sockets_at(local_ips(host), port)):
         return set()
-    known = holding(processes.listeners(port), sockets)
-    return known or holding(processes.listeners(port, anew=True), sockets)
+    known = pids_holding(processes.listeners(port), sockets)
+    return known or pids_holding(processes.listeners(port, anew=True), sockets)
 
 
 def server_at(host: str, port: int) -> int | None:
@@ -55,18 +55,24 @@ def eldest(pids: Collection[int]) -> list[int]:
 def sockets_at(ips: Iterable[str], port: int, network_of: int | str = "self") -> set[str]:
     """Returns the sockets that accept connections to these addresses, as the links in /proc/PID/fd name them."""
     listening = ports.endpoints(network_of, ports.TCP)
-    bound = {link: _plain(decoded(at)[1]) for link, at in listening.items() if at.endswith(f":{port:04X}")}
+    bound = {
+        link: _normalize_ip(decode_endpoint(at)[1])
+        for link, at in listening.items()
+        if at.endswith(f":{port:04X}")
+    }
     may_refuse_ipv4 = ANY_IPV6 in bound.values() and network_of == "self"
-    return _reached(bound, ips, _ipv6_only(networks.home("self")) if may_refuse_ipv4 else ())
+    return _choose_listeners(
+        bound, ips, _ipv6_only(networks.inode_or_zero("self")) if may_refuse_ipv4 else ()
+    )
 
 
-def holding(pids: Iterable[int], sockets: Collection[str]) -> set[int]:
+def pids_holding(pids: Iterable[int], sockets: Collection[str]) -> set[int]:
     """Returns the processes that have one of the sockets open."""
     wanted = {link: link for link in sockets}
     return {pid for pid in pids if ports.held_by([pid], wanted)}
 
 
-def _reached(bound: Mapping[str, str], ips: Iterable[str], ipv6_only: Collection[str]) -> set[str]:
+def _choose_listeners(bound: Mapping[str, str], ips: Iterable[str], ipv6_only: Collection[str]) -> set[str]:
     """Returns the listeners that the kernel would choose. It prefers the exact address to a wildcard."""
     reached: set[str] = set()
     for ip in ips:
@@ -92,24 +98,24 @@ def local_ips(host: str) -> set[str]:
 
 def ips_of(host: str) -> frozenset[str]:
     """Returns the IP addresses of a host, or none if its name is unknown. It may wait for a name server."""
-    return _resolved(host, int(time.monotonic() / processes.NAME_LIFETIME))
+    return _resolve_cached(host, int(time.monotonic() / processes.NAME_LIFETIME))
 
 
 @lru_cache(256)
-def _resolved(host: str, period: int) -> frozenset[str]:
+def _resolve_cached(host: str, period: int) -> frozenset[str]:
     if not host or host.endswith(NOWHERE):
         return frozenset()
     try:
         records = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError):
         return frozenset()
-    ips = {_plain(str(record[4][0])) for record in records}
+    ips = {_normalize_ip(str(record[4][0])) for record in records}
     if host == "localhost":  # clients try both, even where /etc/hosts lists only one
         ips |= set(LOOPBACK.values())
     return frozenset(LOOPBACK.get(ip, ip) for ip in ips)
 
 
-def _plain(ip: str) -> str:
+def _normalize_ip(ip: str) -> str:
     """Removes the zone of an IPv6 address, and unwraps an IPv4 address."""
     ip = ip.partition("%")[0]
     return ip.removeprefix("::ffff:") if "." in ip else ip
@@ -118,10 +124,10 @@ def _plain(ip: str) -> str:
 @host_snapshot.once
 def _device_ips() -> set[str]:
     entries = (entry for entries in psutil.net_if_addrs().values() for entry in entries)
-    return {_plain(e.address) for e in entries if e.family in (socket.AF_INET, socket.AF_INET6)}
+    return {_normalize_ip(e.address) for e in entries if e.family in (socket.AF_INET, socket.AF_INET6)}
 
 
-def decoded(endpoint: str) -> tuple[int, str]:
+def decode_endpoint(endpoint: str) -> tuple[int, str]:
     """Returns the port and the host of `tcp 0100007F:1F90`. The kernel writes words in the host's byte order."""
     table, _, address = endpoint.partition(" ")
     host, _, port = address.partition(":")

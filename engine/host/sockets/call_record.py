@@ -43,7 +43,9 @@ class Record(NamedTuple):
 
 
 class Watcher:
-    """Its process needs a moment to start, so make it early. Raises OSError."""
+    """Starts and controls the process that records connections. It needs a moment to start, so create it early. Raises
+    OSError.
+    """
 
     def __init__(self) -> None:
         self._child = subprocess.Popen(
@@ -65,7 +67,7 @@ class Watcher:
             raise OSError("the watcher did not start")
 
     def end(self) -> Record | None:
-        """Returns None if the watcher has failed."""
+        """Stops the recording and returns it, or None if the watcher has failed."""
         with suppress(subprocess.TimeoutExpired, ValueError):
             connects, listeners, hosts, is_sampled = json.loads(self._child.communicate(timeout=TIMEOUT)[0])
             return Record(

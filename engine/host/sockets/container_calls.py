@@ -16,7 +16,7 @@ MAX_CALLS = 200  # of one container
 
 
 def calls(ids: Collection[str]) -> dict[str, list[str]]:
-    """By the id of each container that runs here."""
+    """Returns the addresses that each of these containers calls, by id, for those that run on this host."""
     members: dict[str, list[int]] = {}
     for pid in psutil.pids():
         with suppress(OSError):  # it has ended
@@ -26,7 +26,7 @@ def calls(ids: Collection[str]) -> dict[str, list[str]]:
 
 
 def called_by(pids: list[int]) -> list[str]:
-    """Their open connections, and those of the last minute that their side of the network has closed.
+    """Returns the addresses to which the processes are connected, or were within the last minute.
 
     A closed one has no owner, so it counts only in a network that is not the host's.
     """

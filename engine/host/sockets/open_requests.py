@@ -42,7 +42,7 @@ class OpenRequests:
     def __init__(self, pid: int, port: int) -> None:
         self.seen: dict[tuple[int, int], Request] = {}  # by socket, and the bytes that it had received
         self.listened_at = now_ns()
-        if networks.elsewhere(pid):
+        if networks.is_in_other_network(pid):
             self._kernel = networks.inside(f"/proc/{pid}/ns/net", lambda: netlink.connect(NETLINK_SOCK_DIAG))
             self._ports = {int.from_bytes(_SOCKET.unpack_from(each)[1]) for each in self._dump(LISTEN)}
         else:

@@ -11,12 +11,12 @@ MAX_LIKELY = 256  # processes
 
 
 def pids() -> list[int]:
-    """The newest first."""
+    """Returns all pids of this host, the highest and so mostly newest first."""
     return sorted((int(name) for name in os.listdir("/proc") if name.isdecimal()), reverse=True)
 
 
 def sockets_of(pid: int) -> Iterator[int]:
-    """Yields the inodes, mostly the newest first."""
+    """Yields the inodes of the process's sockets, mostly the newest first."""
     with suppress(OSError):
         for file in reversed(os.listdir(folder := f"/proc/{pid}/fd")):
             if (target := processes.link(f"{folder}/{file}")).startswith("socket:["):
@@ -33,7 +33,7 @@ def holders(among: Iterable[int]) -> dict[int, list[int]]:
 
 
 class Owners:
-    """Asks first the processes that have held a socket lately, or are expected to."""
+    """Finds the process that holds a socket. It first checks those that held one lately, or are expected to."""
 
     def __init__(self, likely: Iterable[int], networks: Collection[int]) -> None:
         self._likely = dict.fromkeys(likely)  # the likeliest last
@@ -41,21 +41,22 @@ class Owners:
         self._is_watched: dict[int, bool] = {}
 
     def expect(self, more: Iterable[int]) -> None:
+        """Marks these processes as the likeliest holders of the next socket."""
         for pid in more:
             self._likely.pop(pid, None)
             self._likely[pid] = None
         self._likely = dict.fromkeys(list(self._likely)[-MAX_LIKELY:])
 
     def lineage(self, inode: int, *, everywhere: bool = True) -> list[int]:
-        """Returns the holder and its ancestors; nothing if the socket is closed, or another user's."""
-        others = (pid for pid in (self.watched() if everywhere else ()) if pid not in self._likely)
+        """Returns the socket's holder and its ancestors, or [] if the socket is closed or another user's."""
+        others = (pid for pid in (self.watched_pids() if everywhere else ()) if pid not in self._likely)
         for pid in chain(reversed(self._likely), others):
             if inode in sockets_of(pid):
                 self.expect([pid])
                 return [pid, *processes.ancestors(pid)]
         return []
 
-    def watched(self) -> Iterator[int]:
+    def watched_pids(self) -> Iterator[int]:
         """Yields the processes in the watched networks."""
         for pid in pids():
             if pid not in self._is_watched:

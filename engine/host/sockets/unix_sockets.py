@@ -20,7 +20,7 @@ _OF_THE_HOST = re.compile(r"(/var)?/run/(user/\d+/)?(systemd/|dbus/|nscd/|bus$)|
 
 
 class Socket(NamedTuple):
-    """One that listens, or that a server has accepted from the socket with the inode `peer`."""
+    """A Unix socket that listens, or that a server has accepted from the socket with the inode `peer`."""
 
     inode: int
     path: str  # as its server has named it; an abstract name begins with @
@@ -30,12 +30,12 @@ class Socket(NamedTuple):
 
 
 def dump(kernel: socket.socket) -> list[bytes]:
-    """Returns the kernel's answers for `named`. Raises OSError."""
+    """Asks the kernel for all listening and connected Unix sockets, and returns its raw answers. Raises OSError."""
     query = _QUERY.pack(socket.AF_UNIX, 1 << ESTABLISHED | 1 << LISTEN, 1 << _NAME | 1 << _FILE | 1 << _PEER)
     return netlink.ask(kernel, netlink.message(SOCK_DIAG_BY_FAMILY, netlink.DUMP, query))
 
 
-def named(answers: list[bytes], network: int = 0) -> Iterator[Socket]:
+def parse_named_sockets(answers: list[bytes], network: int = 0) -> Iterator[Socket]:
     for answer in answers:
         kind, state, inode = _ANSWER.unpack_from(answer)
         values = netlink.attributes(answer[_ANSWER.size :])
@@ -50,7 +50,7 @@ def named(answers: list[bytes], network: int = 0) -> Iterator[Socket]:
 
 
 def here() -> list[Socket]:
-    """Returns those of this thread's network; none where the kernel does not tell."""
+    """Returns the named Unix stream sockets of this thread's network, or [] if the kernel doesn't tell."""
     with suppress(OSError, AttributeError), closing(netlink.connect(NETLINK_SOCK_DIAG)) as kernel:
-        return list(named(dump(kernel)))
+        return list(parse_named_sockets(dump(kernel)))
     return []

@@ -79,14 +79,16 @@ class Aside:
         return self.folder.with_name(f"{self.folder.name}.gone")
 
     def left(self) -> bool:
-        """Whether the folder of the fault still exists."""
+        """Returns whether the fault's folder still exists."""
         return os.path.lexists(self.folder) or os.path.lexists(self._leaving)
 
     def begin(self) -> None:
         self.folder.mkdir(mode=0o700)
 
     def duplicate(self) -> None:
-        """Makes `copy`, with owners, modes and times; shares blocks where the filesystem can."""
+        """Copies the directory to `copy` with owners, modes and times, and writes its manifest. Blocks are shared where
+        possible.
+        """
         copy_directory(self.directory, self.copy)
         with open(self.folder / "manifest", "x") as file:  # fails where the fault was healed meanwhile
             json.dump(manifest(self.directory), file)
@@ -106,7 +108,7 @@ class Aside:
             shutil.rmtree(earlier, ignore_errors=True)
         taken = self.folder / f"taken-{time.time_ns()}"  # the child of a killed process may still be copying
         copy_directory(source, taken)
-        if differing(manifest(source), manifest(taken, sync=True)):
+        if changed_paths(manifest(source), manifest(taken, sync=True)):
             raise EngineError(
                 f"{self.directory} changed while it was copied, so the backup is not reliable.",
                 "Check that the node is stopped.",
@@ -117,8 +119,8 @@ class Aside:
         """Puts back what was kept, if anything; returns the files that changed in the meantime."""
         if not self.kept.exists():
             return []
-        before = _read(self.folder / "manifest")
-        changed = differing(before, manifest(self.kept)) if before is not None else []
+        before = _read_manifest(self.folder / "manifest")
+        changed = changed_paths(before, manifest(self.kept)) if before is not None else []
         if os.path.lexists(self.directory):
             self._replace(self.damaged)
         os.rename(self.kept, self.directory)
@@ -132,7 +134,7 @@ class Aside:
             os.rename(self.damaged, self.directory)
 
     def insist(self) -> None:
-        """Puts the original back although the node refused it."""
+        """Puts the original back, although the node did not start on it before."""
         if os.path.lexists(self.directory):
             self._replace(self.damaged)
         os.rename(self.refused, self.directory)
@@ -153,7 +155,9 @@ class Aside:
         """Removes the folder of the fault. It is renamed first, which stops processes that still work in it."""
         end = time.monotonic() + REMOVE_TIMEOUT
         while self.left():
-            if inside := [p for p in memory_disks.ours(self.mark) if p.is_relative_to(self.folder)]:
+            if inside := [
+                p for p in memory_disks.mount_points_of(self.mark) if p.is_relative_to(self.folder)
+            ]:
                 raise EngineError(f"{inside[0]} is still mounted.", f"Unmount it: umount {inside[0]}")
             if os.path.lexists(self._leaving):
                 shutil.rmtree(self._leaving, ignore_errors=True)
@@ -163,7 +167,7 @@ class Aside:
                 raise EngineError(f"{self._leaving} cannot be removed.", "Remove it by hand.")
 
 
-def _read(file: Path) -> Manifest | None:
+def _read_manifest(file: Path) -> Manifest | None:
     try:
         return dict(json.loads(file.read_bytes()))
     except (OSError, ValueError):  # it was not written, or cut short by a power failure
@@ -176,16 +180,16 @@ def fill(source: Path, to: Path) -> None:
 
 
 def manifest(directory: Path, *, sync: bool = False) -> Manifest:
-    """Each path under `directory`: kind and mode, owner, group, time of change (ns), and digest or link."""
-    entries: Manifest = {".": _entry(str(directory), sync)}
+    """Returns the mode, owner, group, time of change (ns) and digest or link target of each path under `directory`."""
+    entries: Manifest = {".": _manifest_entry(str(directory), sync)}
     for folder, folders, files in os.walk(directory):
         for name in (*folders, *files):
             path = os.path.join(folder, name)
-            entries[os.path.relpath(path, directory)] = _entry(path, sync)
+            entries[os.path.relpath(path, directory)] = _manifest_entry(path, sync)
     return entries
 
 
-def _entry(path: str, sync: bool) -> list[Any]:
+def _manifest_entry(path: str, sync: bool) -> list[Any]:
     status = os.lstat(path)
     content = ""
     if stat.S_ISLNK(status.st_mode):
@@ -208,6 +212,6 @@ def has_shrunk(before: Path, after: Path) -> bool:
     return False
 
 
-def differing(before: Manifest, after: Manifest) -> list[str]:
+def changed_paths(before: Manifest, after: Manifest) -> list[str]:
     """The paths that differ or are only in one."""
     return sorted(path for path in {*before, *after} if before.get(path) != after.get(path))

@@ -19,18 +19,18 @@ HOST_DIRECTORIES = ("/var/lib", "/var/log", "/var/cache", "/var/spool", "/var/tm
 
 
 def check(directory: Path, largest: float) -> int:
-    """The bytes in `directory`. Raises Refused where a fault must not or cannot damage it."""
+    """Raises Refused if a fault must not or can't damage `directory`, and otherwise returns its size in bytes."""
     if not directory.is_absolute():
         raise Refused(f"{directory} is not an absolute path.", "Start the path with /.")
     if not directory.is_dir():
         raise Refused(f"There is no directory {directory} on this host.", "Check the path.")
     refuse_other_than_data(directory)
-    if memory_disks.within(directory):
+    if memory_disks.mount_points_within(directory):
         raise Refused(
             f"{directory} is a mount point or contains one, so it cannot be renamed.",
             "Name the directory within it that holds the data.",
         )
-    if not os.access(directory.parent, os.W_OK | os.X_OK) or _foreign(directory):
+    if not os.access(directory.parent, os.W_OK | os.X_OK) or _has_foreign_files(directory):
         raise Refused(
             f"{directory} belongs to another user, so chaosboard can't change it.",
             "Run chaosboard as that user, or as root.",
@@ -49,7 +49,7 @@ def check(directory: Path, largest: float) -> int:
 
 def refuse_other_than_data(directory: Path) -> None:
     """Raises Refused for a directory of the host, a home or a project. Every fault on files asks this."""
-    if why := _precious(directory):
+    if why := _why_protected(directory):
         raise Refused(
             f"{directory} {why}, so chaosboard never changes it.",
             "Choose a directory that contains only the node's data.",
@@ -61,7 +61,7 @@ def refuse_other_than_data(directory: Path) -> None:
         )
 
 
-def _precious(directory: Path) -> str:
+def _why_protected(directory: Path) -> str:
     if len(directory.parts) < 3 or str(directory) in HOST_DIRECTORIES:
         return "is a system directory"
     if str(directory).startswith(tuple(f"{top}/" for top in HOST_TREES)):
@@ -74,15 +74,15 @@ def _precious(directory: Path) -> str:
     return ""
 
 
-def _foreign(directory: Path) -> bool:
-    """Whether this process cannot give a copy the same owners."""
+def _has_foreign_files(directory: Path) -> bool:
+    """Returns whether the directory has files of another user, whose owner this process couldn't keep in a copy."""
     if (user := os.geteuid()) == 0:
         return False
-    return any(entry[1] != user for entry in _looks(directory))
+    return any(entry[1] != user for entry in _stat_all(directory))
 
 
-def _looks(directory: Path) -> list[tuple[int, int, int]]:
-    """(length, owner, bytes on the disk) of each path."""
+def _stat_all(directory: Path) -> list[tuple[int, int, int]]:
+    """Returns the length, the owner and the bytes on disk of each path in the directory."""
     sizes = []
     for folder, folders, files in os.walk(directory):
         for path in (folder, *(os.path.join(folder, name) for name in (*folders, *files))):
@@ -93,13 +93,13 @@ def _looks(directory: Path) -> list[tuple[int, int, int]]:
 
 
 def size_of(directory: Path) -> int:
-    """Bytes on the disk."""
-    return sum(blocks for _, _, blocks in _looks(directory))
+    """Returns the bytes that the directory takes on disk."""
+    return sum(blocks for _, _, blocks in _stat_all(directory))
 
 
 def length_of(directory: Path, block: int) -> int:
     """Bytes that a copy without holes takes, each file rounded up to blocks."""
-    return sum(-(-length // block) * block for length, _, _ in _looks(directory))
+    return sum(-(-length // block) * block for length, _, _ in _stat_all(directory))
 
 
 def format_bytes(size: float) -> str:
@@ -115,5 +115,5 @@ def writers(directory: Path) -> list[int]:
 
 
 def in_words(paths: list[str]) -> str:
-    """Some paths, and how many more there are."""
+    """Returns a text with the first paths, and how many more there are."""
     return join(paths, most=3)

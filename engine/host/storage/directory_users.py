@@ -40,7 +40,7 @@ class User(NamedTuple):
         return _REMEDIES[self.use]
 
     def does(self, directory: Path | str, adverb: str = "") -> str:
-        """Returns a text such as `pid 12, bash still works in /data`."""
+        """Describes the use, as in `pid 12 (bash) still works in /data`."""
         where = self.mount_point and f"at {self.mount_point}"
         return " ".join(
             filter(None, [processes.short(self.pid), adverb, self.use.value, str(directory), where])
@@ -48,7 +48,8 @@ class User(NamedTuple):
 
 
 def users(directory: Path, *, place: Path | None = None) -> list[User]:
-    """Returns the writers first. A process that only reads files is not a user.
+    """Returns the processes that write to, work in or have mounted the directory, writers first. Mere readers don't
+    count.
 
     `place` is where the directory is mounted, if it is a copy.
     """

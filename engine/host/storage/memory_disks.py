@@ -11,16 +11,16 @@ from engine.host.storage import mounts
 UNMOUNT_TIMEOUT = 2.0  # seconds for other processes to close their files in a mount
 
 
-def source(mark: str) -> str:
+def device_name(mark: str) -> str:
     return f"chaosboard-{mark}"
 
 
-def ours(mark: str) -> list[Path]:
+def mount_points_of(mark: str) -> list[Path]:
     """The mount points of the fault `mark`."""
-    return [Path(m.target) for m in mounts.table(os.getpid()) if m.device == source(mark)]
+    return [Path(m.target) for m in mounts.table(os.getpid()) if m.device == device_name(mark)]
 
 
-def within(directory: Path) -> list[Path]:
+def mount_points_within(directory: Path) -> list[Path]:
     """The mount points at or below `directory`."""
     places = [Path(mount.target) for mount in mounts.table(os.getpid())]
     return [place for place in places if place.is_relative_to(directory)]
@@ -28,36 +28,35 @@ def within(directory: Path) -> list[Path]:
 
 def mount_memory(place: Path, mark: str, size: int) -> None:
     """Mounts a filesystem in memory of `size` bytes."""
-    _do("mount", "-t", "tmpfs", "-o", f"size={size}", source(mark), str(place))
+    _run_command("mount", "-t", "tmpfs", "-o", f"size={size}", device_name(mark), str(place))
 
 
 def resize(place: Path, size: int) -> None:
-    _do("mount", "-o", f"remount,size={size}", str(place))
+    _run_command("mount", "-o", f"remount,size={size}", str(place))
 
 
 def bind(place: Path, over: Path) -> None:
-    _do("mount", "--bind", str(place), str(over))
+    _run_command("mount", "--bind", str(place), str(over))
 
 
 def unmount(mark: str) -> None:
     """Unmounts all disks of the fault `mark`. Raises EngineError where one stays in use."""
     end = time.monotonic() + UNMOUNT_TIMEOUT
-    while places := ours(mark):
+    while places := mount_points_of(mark):
         try:
-            _do("umount", str(places[-1]))
+            _run_command("umount", str(places[-1]))
         except EngineError:
-            if time.monotonic() > end and places[-1] in ours(mark):
+            if time.monotonic() > end and places[-1] in mount_points_of(mark):
                 raise
             time.sleep(0.05)
 
 
-def used(place: Path) -> int:
-    """Used bytes of the filesystem at `place`."""
+def used_bytes(place: Path) -> int:
     seen = os.statvfs(place)
     return (seen.f_blocks - seen.f_bfree) * seen.f_frsize
 
 
-def _do(*argv: str) -> None:
+def _run_command(*argv: str) -> None:
     try:
         done = subprocess.run(argv, capture_output=True, text=True, stdin=subprocess.DEVNULL)
     except OSError as error:

@@ -28,7 +28,9 @@ _MAX_UNMOUNTS = 16  # mounts of one mark in one namespace
 
 
 class Mount(NamedTuple):
-    """`source` is the path of the mounted file within its file system, `device` the device of that one."""
+    """A line of mountinfo. `source` is the mounted path within its file system, and `device` is that file system's
+    device.
+    """
 
     source: str
     target: str
@@ -43,7 +45,7 @@ def why_not_mount() -> str:
     """Why this process may not mount; "" where it may."""
     if not sys.platform.startswith("linux"):
         return "This fault needs Linux."
-    if kernel_attributes.holds(_CAP_SYS_ADMIN):
+    if kernel_attributes.has_capability(_CAP_SYS_ADMIN):
         return ""
     return "This fault mounts a file, which needs root (CAP_SYS_ADMIN)."
 
@@ -54,20 +56,20 @@ def table(pid: int) -> list[Mount]:
         lines = Path(f"/proc/{pid}/mountinfo").read_text().splitlines()
     except OSError:
         return []
-    return [_mount(line) for line in lines]
+    return [_parse_mount(line) for line in lines]
 
 
-def _mount(line: str) -> Mount:
+def _parse_mount(line: str) -> Mount:
     before, _, after = line.partition(" - ")
     fields = before.split(" ")
-    return Mount(_plain(fields[3]), _plain(fields[4]), _plain(after.split(" ")[1]))
+    return Mount(_unescape(fields[3]), _unescape(fields[4]), _unescape(after.split(" ")[1]))
 
 
-def _plain(text: str) -> str:
+def _unescape(text: str) -> str:
     return re.sub(r"\\([0-7]{3})", lambda match: chr(int(match[1], 8)), text)
 
 
-def carries(pid: int, mark: str) -> bool:
+def has_marked_mount(pid: int, mark: str) -> bool:
     return any(mount.has(mark) for mount in table(pid))
 
 
@@ -79,10 +81,10 @@ def holders(mark: str) -> list[int]:
             seen.setdefault(os.readlink(f"/proc/{pid}/ns/mnt"), pid)
         except OSError:
             continue
-    return [pid for pid in seen.values() if carries(pid, mark)]
+    return [pid for pid in seen.values() if has_marked_mount(pid, mark)]
 
 
-def within(root: str, path: str) -> str:
+def resolve_in_root(root: str, path: str) -> str:
     """`path` with its symbolic links resolved, as seen by a process whose root directory is `root`."""
     rest, done, links = path.split("/")[::-1], "", 0
     while rest:
@@ -125,15 +127,15 @@ def open_directory(pid: int, path: str) -> int:
 
 def bind(pid: int, source: Path, target: str) -> None:
     """Mounts `source` over `target`, a path as `pid` sees it. Raises EngineError."""
-    _helper("bind", str(pid), str(source), target)
+    _run_helper_process("bind", str(pid), str(source), target)
 
 
 def unbind(pid: int, mark: str) -> None:
     """Unmounts whatever has `mark` in its source, in the namespace of `pid`. Idempotent."""
-    _helper("unbind", str(pid), mark)
+    _run_helper_process("unbind", str(pid), mark)
 
 
-def _helper(*words: str) -> None:
+def _run_helper_process(*words: str) -> None:
     done = subprocess.run(
         [sys.executable, "-m", "engine.host.storage.mounts", *words],
         capture_output=True,
@@ -151,16 +153,16 @@ def _bind(pid: int, source: str, target: str) -> None:
     libc = ctypes.CDLL(None, use_errno=True)
     tree = libc.syscall(_OPEN_TREE, _AT_FDCWD, source.encode(), _CLONE | _CLOEXEC)
     if tree < 0:
-        _fail(f"{source} cannot be mounted")
-    _enter(pid)
+        _raise_errno(f"{source} cannot be mounted")
+    _enter_namespace(pid)
     if libc.syscall(_MOVE_MOUNT, tree, b"", _AT_FDCWD, target.encode(), _FROM_EMPTY_PATH) < 0:
-        _fail(f"{source} cannot be mounted over {target}")
+        _raise_errno(f"{source} cannot be mounted over {target}")
 
 
 def _unbind(pid: int, mark: str) -> None:
     libc = ctypes.CDLL(None, use_errno=True)
     mounts = table(pid)
-    _enter(pid)
+    _enter_namespace(pid)
     for _ in range(_MAX_UNMOUNTS):
         ours = [i for i, mount in enumerate(mounts) if mount.has(mark)]
         if not ours:
@@ -172,10 +174,10 @@ def _unbind(pid: int, mark: str) -> None:
                 "Unmount that first.",
             )
         if libc.umount2(mount.target.encode(), _DETACH | _NOFOLLOW) < 0:
-            _fail(f"{mount.target} cannot be unmounted")
+            _raise_errno(f"{mount.target} cannot be unmounted")
 
 
-def _enter(pid: int) -> None:
+def _enter_namespace(pid: int) -> None:
     """Moves this process into the mount namespace and the root directory of `pid`."""
     root = os.open(f"/proc/{pid}/root", os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     if os.readlink(f"/proc/{pid}/ns/mnt") != os.readlink("/proc/self/ns/mnt"):
@@ -190,7 +192,7 @@ def _enter(pid: int) -> None:
     os.chroot(".")
 
 
-def _fail(what: str) -> NoReturn:
+def _raise_errno(what: str) -> NoReturn:
     raise EngineError(f"{what}: {os.strerror(ctypes.get_errno())}.")
 
 

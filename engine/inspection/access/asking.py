@@ -23,7 +23,7 @@ def over_ssh(service: Target, hosts: Mapping[str, str], user: str = "") -> list[
     """Logs in to the host that `hosts` has for each node's name. A host's error becomes the problem of its node."""
     nodes = [node for node in service.nodes if node.name in hosts]
     with ThreadPoolExecutor(MAX_PARALLEL) as pool:
-        return list(pool.map(lambda node: _with_or_without_sudo(node, hosts[node.name], user), nodes))
+        return list(pool.map(lambda node: _ask_with_sudo_first(node, hosts[node.name], user), nodes))
 
 
 def through_agents(service: Target) -> list[NodeAccess]:
@@ -43,8 +43,10 @@ def through_agents(service: Target) -> list[NodeAccess]:
     return accesses
 
 
-def _with_or_without_sudo(node: Node, host: str, user: str) -> NodeAccess:
-    """Without sudo, the user can still stop a process of their own. A node keeps its other settings for SSH."""
+def _ask_with_sudo_first(node: Node, host: str, user: str) -> NodeAccess:
+    """Locates the node over SSH with sudo, or else without it, since users can still stop their own processes. The node
+    keeps its other SSH settings.
+    """
     kept = node.control_params if node.control == "ssh" else {}
     login = {key: value for key, value in kept.items() if key not in ("local", "sudo")}
     login |= {"host": host} | ({"user": user} if user else {})
@@ -60,7 +62,7 @@ def _with_or_without_sudo(node: Node, host: str, user: str) -> NodeAccess:
 def _ask_ssh(node: Node, login: Json) -> NodeAccess:
     host = login["host"]
     try:
-        access = _ask(node, "ssh", login)
+        access = _locate_node(node, "ssh", login)
     except EngineError as error:
         return NodeAccess(node.name, host, problem=str(error), cause=cause_of(error.message))
     problem = (
@@ -72,13 +74,15 @@ def _ask_ssh(node: Node, login: Json) -> NodeAccess:
 
 def _ask_agent(node: Node, name: str) -> NodeAccess | None:
     try:
-        return _ask(node, "agent", {"host": name})
+        return _locate_node(node, "agent", {"host": name})
     except EngineError:  # it is away, or has an older version
         return None
 
 
-def _ask(node: Node, name: str, params: Json) -> NodeAccess | None:
-    """Returns None if the node's address belongs to another host. Raises EngineError."""
+def _locate_node(node: Node, name: str, params: Json) -> NodeAccess | None:
+    """Asks the remote engine what serves the node's address. Returns None if the address is another host's. Raises
+    EngineError.
+    """
     driver = build(REGISTRY.get(name), params | {"local": {"process": {"port": node.port}}})
     assert isinstance(driver, RemoteDriver)
     found = driver.ask({"do": "locate", "node": {"name": node.name, "address": node.address}})["location"]
@@ -90,13 +94,13 @@ def _ask(node: Node, name: str, params: Json) -> NodeAccess | None:
         {name: params | {"local": found["driver"]}} if "driver" in found else {},
         found.get("runs_as", ""),
         found["host_name"],
-        tuple(_seen_from_here(address, node) for address in found.get("coordinators", ())),
+        tuple(_replace_loopback_host(address, node) for address in found.get("coordinators", ())),
         found.get("problem", ""),
         Cause(found.get("cause", Cause.OTHER)),
     )
 
 
-def _seen_from_here(address: str, node: Node) -> str:
-    """A manager may call the coordinator's member on its own host at a loopback address."""
+def _replace_loopback_host(address: str, node: Node) -> str:
+    """Replaces a loopback host by the node's host: a manager may call the coordinator's member on its own host that way."""
     host, port = split_address(address)
     return f"{node.address.rpartition(':')[0]}:{port}" if host in LOOPBACK else address

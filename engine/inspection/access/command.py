@@ -28,8 +28,8 @@ class SshOption:
     def in_discovery(self, found: Discovery) -> Discovery:
         """Returns the services with drivers for their remote nodes, and with their coordinator. Raises Refused."""
         main = found.main and found.main.service.name
-        self._reach([one.service for one in found.services])
-        services = [self._applied(one) for one in found.services]
+        self._connect_to_hosts([one.service for one in found.services])
+        services = [self._with_drivers(one) for one in found.services]
         for i, one in enumerate(list(services)):
             if coordinator := self._new_coordinator(one, services):
                 needs = (*one.service.depends_on, coordinator.service.name)
@@ -42,7 +42,7 @@ class SshOption:
 
     def in_services(self, services: Sequence[Target]) -> list[Target]:
         """Returns the services with drivers for the remote nodes that had none. Raises Refused."""
-        self._reach(services)
+        self._connect_to_hosts(services)
         return [with_access(service, self._accesses[service.name]) for service in services]
 
     def refuse_unreached(self, service: str) -> None:
@@ -53,21 +53,21 @@ class SshOption:
                 "Fix the problems above, and try again.",
             )
 
-    def _reach(self, services: Sequence[Target], *, is_optional: bool = False) -> None:
-        hosts = {service.name: ssh_hosts(_without_driver(service)) for service in services}
+    def _connect_to_hosts(self, services: Sequence[Target], *, is_optional: bool = False) -> None:
+        hosts = {service.name: ssh_hosts(_only_nodes_without_driver(service)) for service in services}
         if not (wanted := list(dict.fromkeys(host for each in hosts.values() for host in each.values()))):
             _say("note: --ssh is not needed, since no node on another host lacks a driver.")
-        elif not self._agrees(wanted):
+        elif not self._confirm_hosts(wanted):
             if not is_optional:
                 raise Refused("No host was contacted.", "Answer y, or add --yes.")
             hosts = {name: {} for name in hosts}
         for service in services:
             self._accesses[service.name] = over_ssh(service, hosts[service.name], self._user)
-            _print(service, self._accesses[service.name])
+            _print_accesses(service, self._accesses[service.name])
         if wanted and not any(access.driver for each in self._accesses.values() for access in each):
             raise Refused("No node can be reached over SSH.", "Fix the problems above.")
 
-    def _agrees(self, hosts: Sequence[str]) -> bool:
+    def _confirm_hosts(self, hosts: Sequence[str]) -> bool:
         if not (new := [host for host in hosts if host not in self._agreed]):
             return True
         login = f"over SSH to {join(new)}{f' as {self._user}' if self._user else ''}"
@@ -78,18 +78,19 @@ class SshOption:
                 f"chaosboard copies its engine to ~/.chaosboard on {count(len(new), 'host')}, and runs it with sudo."
             )
             print(f"Connect {login}? [y/N] ", end="", file=sys.stderr, flush=True)
-            if _answer() not in ("y", "yes"):
+            if _read_user_answer() not in ("y", "yes"):
                 return False
         self._agreed.update(new)
         return True
 
-    def _applied(self, found: Discovered) -> Discovered:
+    def _with_drivers(self, found: Discovered) -> Discovered:
         accesses = self._accesses[found.service.name]
         service = named_after_hosts(with_access(found.service, accesses), accesses)
         names = {old.name: new.name for old, new in zip(found.service.nodes, service.nodes, strict=True)}
         return replace(found, service=service, roles={names[old]: role for old, role in found.roles.items()})
 
     def _new_coordinator(self, of: Discovered, known: Sequence[Discovered]) -> Discovered | None:
+        """Discovers the coordinator that the service's nodes use, unless it is known already or doesn't answer."""
         accesses = self._accesses[of.service.name]
         if not (addresses := sorted({address for access in accesses for address in access.coordinators})):
             return None
@@ -100,16 +101,20 @@ class SshOption:
             return None
         name = free_name(found.service.kind, [one.service.name for one in known])
         found = replace(found, service=replace(found.service, name=name))
-        self._reach([found.service], is_optional=True)
-        return self._applied(found)
+        self._connect_to_hosts([found.service], is_optional=True)
+        return self._with_drivers(found)
 
 
 def next_command(command: str, source: str, services: Sequence[Target], more: Sequence[str] = ()) -> str:
     """Returns how to go on if nodes on other hosts have no driver, or else "". A password in the URL is encrypted."""
-    if not (hosts := [node.host for service in services for node in remote_nodes(_without_driver(service))]):
+    if not (
+        hosts := [
+            node.host for service in services for node in remote_nodes(_only_nodes_without_driver(service))
+        ]
+    ):
         return ""
     is_plain = urls.is_url(source) and not urls.is_reference(source)
-    words = [command, (urls.sealed(source) or "URL") if is_plain else source, *more, "--ssh"]
+    words = [command, (urls.seal_secrets(source) or "URL") if is_plain else source, *more, "--ssh"]
     sealed = " (with the password encrypted)" if credentials.SEALED in words[1] else ""
     return (
         f"The nodes run on other hosts ({join(list(dict.fromkeys(hosts)))}). To reach them over SSH, run{sealed}:\n"
@@ -117,11 +122,11 @@ def next_command(command: str, source: str, services: Sequence[Target], more: Se
     )
 
 
-def _without_driver(service: Target) -> Target:
+def _only_nodes_without_driver(service: Target) -> Target:
     return replace(service, nodes=tuple(node for node in service.nodes if not node.control))
 
 
-def _print(service: Target, accesses: Sequence[NodeAccess]) -> None:
+def _print_accesses(service: Target, accesses: Sequence[NodeAccess]) -> None:
     for access in accesses:
         place = f"  {service.name} on {access.host}"
         if not access.driver:
@@ -132,7 +137,7 @@ def _print(service: Target, accesses: Sequence[NodeAccess]) -> None:
             _say(f"{place}: {access.runs_as}, without sudo, which network and power failures need")
 
 
-def _answer() -> str:
+def _read_user_answer() -> str:
     try:
         return input().strip().lower()
     except EOFError:

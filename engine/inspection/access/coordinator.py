@@ -13,7 +13,7 @@ SOURCE = "SSH"
 
 
 def coordinator_of(accesses: Iterable[NodeAccess]) -> Discovered | None:
-    """Returns None if no member answers this host. The coordinator gets no login."""
+    """Discovers the coordinator at the addresses that the nodes name, without a login. Returns None if no member answers."""
     for address in sorted({address for access in accesses for address in access.coordinators}):
         given = Endpoint("", address, "", address, kind=kind_at(split_address(address)[1]))
         found = services_at([given], SOURCE).main

@@ -32,21 +32,25 @@ def ssh_hosts(service: Target) -> dict[str, str]:
     nodes = remote_nodes(service)
     aliases = _aliases() if any(node.control != "ssh" for node in nodes) else {}
     with ThreadPoolExecutor(MAX_LOOKUPS) as pool:
-        places = dict(zip(aliases, pool.map(_places, aliases.values()), strict=True))
-        hosts = pool.map(lambda node: _host_of(node, places), nodes)
+        places = dict(zip(aliases, pool.map(_name_and_ips, aliases.values()), strict=True))
+        hosts = pool.map(lambda node: _choose_ssh_host(node, places), nodes)
         return {node.name: host for node, host in zip(nodes, hosts, strict=True)}
 
 
-def _host_of(node: Node, aliases: Mapping[str, set[str]]) -> str:
-    """Prefers a host of ~/.ssh/config, and then a name with a known host key. Each must lead to the node's address."""
+def _choose_ssh_host(node: Node, aliases: Mapping[str, set[str]]) -> str:
+    """Returns the node's name for SSH: a host of ~/.ssh/config, else a name with a known host key. Each must lead to the
+    node's address.
+    """
     if node.control == "ssh":
         return str(node.control_params["host"])
-    own = _places(node.host)
+    own = _name_and_ips(node.host)
     for name in (node.host, node.name, *aliases):
         if name in aliases and (name == node.host or aliases[name] & own):
             return name
     names = (node.host, node.name, *_reverse_names(node.host))
-    return next((name for name in names if _has_key(name) and _places(name) & own), node.host)
+    return next(
+        (name for name in names if _has_known_host_key(name) and _name_and_ips(name) & own), node.host
+    )
 
 
 def _aliases() -> dict[str, str]:
@@ -58,7 +62,7 @@ def _aliases() -> dict[str, str]:
     return {}
 
 
-def _places(host: str) -> set[str]:
+def _name_and_ips(host: str) -> set[str]:
     return {host, *address_owners.ips_of(host)}
 
 
@@ -70,6 +74,6 @@ def _reverse_names(host: str) -> list[str]:
     return [name, name.partition(".")[0], *others]
 
 
-def _has_key(name: str) -> bool:
+def _has_known_host_key(name: str) -> bool:
     files = (*host_keys.OF_USER, *host_keys.OF_SYSTEM)
     return any(host_keys.read(file).match(name, "", None)[0] for file in files)

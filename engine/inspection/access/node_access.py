@@ -52,13 +52,13 @@ def with_access(service: Target, accesses: Iterable[NodeAccess]) -> Target:
     """Returns the service with the drivers that were found. Its other nodes stay as they are."""
     drivers = {access.node: access.driver for access in accesses if access.driver}
 
-    def controlled(node: Node) -> Node:
+    def add_driver(node: Node) -> Node:
         if node.name not in drivers:
             return node
         ((name, params),) = drivers[node.name].items()
         return replace(node, control=name, control_params=params)
 
-    return replace(service, nodes=tuple(map(controlled, service.nodes)))
+    return replace(service, nodes=tuple(map(add_driver, service.nodes)))
 
 
 def named_after_hosts(service: Target, accesses: Iterable[NodeAccess]) -> Target:

@@ -11,7 +11,7 @@ import psutil
 
 from engine import kinds
 from engine.host import processes
-from engine.target import entry, identity, split_address
+from engine.target import entry, normalize_address, split_address
 
 MAX_CONFIGURATION = 1 << 20  # bytes of one file that are read
 MAX_FILES = 100  # of one process
@@ -36,17 +36,19 @@ class Route(NamedTuple):
 
     @classmethod
     def to(cls, servers: Sequence[str], *names: str) -> "Route":
-        """`names` are those of the port, and its health checks."""
-        known = frozenset(identity(server) for server in servers)
+        """Returns a route to the servers. It is for reads if one of `names`, those of the port and its health checks,
+        says so.
+        """
+        known = frozenset(normalize_address(server) for server in servers)
         return cls(known, any(_READING.search(name.replace("_", "-")) for name in names))
 
 
 def routes_of(pid: int) -> dict[int, Route]:
-    """By port, of a process of this host, also in a container; empty for other programs and unreadable files."""
+    """Returns the routes of a local balancer or pooler by port, or {} for other programs and unreadable files."""
     with suppress(psutil.Error, OSError):
         process = psutil.Process(pid)
         if (program := process.name()) in _READERS or program in _POOLERS:
-            return routes(program, "\n".join(_texts(pid, program, process.cmdline())))
+            return routes(program, "\n".join(_configuration_texts(pid, program, process.cmdline())))
     return {}
 
 
@@ -57,38 +59,40 @@ def settings_at(address: str) -> dict[str, str]:
         for pid in sorted(processes.listeners(port)) if processes.is_local(host) else ():
             process = psutil.Process(pid)
             if (program := process.name()) in _READERS or program in _POOLERS:
-                text = _without_comments("\n".join(_texts(pid, program, process.cmdline())))
+                text = _without_comments("\n".join(_configuration_texts(pid, program, process.cmdline())))
                 return {entry.PROGRAM: program} | (
                     checks_of_haproxy(text, port) if program == "haproxy" else {}
                 )
     return {}
 
 
-def _texts(pid: int, program: str, argv: Sequence[str]) -> Iterator[str]:
+def _configuration_texts(pid: int, program: str, argv: Sequence[str]) -> Iterator[str]:
     root, seen = Path(f"/proc/{pid}/root"), set[Path]()
     words = [word for text in argv for word in text.split() if not word.startswith("-")][1:]
-    named = [_path(pid, word) for word in words]
+    named = [_path_in_process(pid, word) for word in words]
     files = [file for path in named for file in ([path] if path.is_file() else sorted(path.glob("*.cfg")))]
     for file in files or (
         file for pattern in USUAL_FILES.get(program, ()) for file in sorted(root.glob(pattern))
     ):
-        yield _text(pid, file, seen)
+        yield _read_with_includes(pid, file, seen)
 
 
-def _path(pid: int, name: str) -> Path:
+def _path_in_process(pid: int, name: str) -> Path:
     """The file that a process means by a name."""
     return Path(f"/proc/{pid}", "root" if name.startswith("/") else "cwd", name.lstrip("/"))
 
 
-def _text(pid: int, file: Path, seen: set[Path]) -> str:
-    """With the text of each included file in the place of its line. Empty if it is in `seen`, or unreadable."""
+def _read_with_includes(pid: int, file: Path, seen: set[Path]) -> str:
+    """Returns the file's text with each included file inserted, or "" if it is in `seen` or unreadable."""
     own = ""
     with suppress(OSError):
         if file not in seen and len(seen) < MAX_FILES and file.is_file():
             seen.add(file)
             with file.open(errors="replace") as text:
                 own = text.read(MAX_CONFIGURATION)
-    return _INCLUDE.sub(lambda line: _text(pid, _path(pid, line[1].strip()), seen), own)
+    return _INCLUDE.sub(
+        lambda line: _read_with_includes(pid, _path_in_process(pid, line[1].strip()), seen), own
+    )
 
 
 def routes(program: str, configuration: str) -> dict[int, Route]:
@@ -112,7 +116,7 @@ def _haproxy_ports(text: str) -> Iterator[tuple[int, str, str, str]]:
                 yield int(port), name, backend, backends.get(backend, "")
 
 
-def _of_haproxy(text: str) -> Iterator[tuple[int, Route]]:
+def _haproxy_routes(text: str) -> Iterator[tuple[int, Route]]:
     for port, name, backend, behind in _haproxy_ports(text):
         checks = re.findall(r"\b(?:httpchk|http-check send|tcp-check expect)\b(.*)", behind)
         yield port, Route.to(re.findall(r"(?m)^[ \t]*server\s+\S+\s+(\S+)", behind), name, backend, *checks)
@@ -138,7 +142,7 @@ def checks_of_haproxy(text: str, port: int) -> dict[str, str]:
     return {entry.CHECKS: checks, entry.CLOSING: closing}
 
 
-def _of_nginx(text: str) -> Iterator[tuple[int, Route]]:
+def _nginx_routes(text: str) -> Iterator[tuple[int, Route]]:
     groups = dict(re.findall(r"\bupstream\s+(\S+)\s*\{([^{}]*)", text))
     for body in re.split(r"\bserver\s*\{", text)[1:]:
         if (
@@ -156,4 +160,4 @@ def _of_nginx(text: str) -> Iterator[tuple[int, Route]]:
             )
 
 
-_READERS = {"haproxy": _of_haproxy, "nginx": _of_nginx}
+_READERS = {"haproxy": _haproxy_routes, "nginx": _nginx_routes}

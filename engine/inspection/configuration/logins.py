@@ -7,7 +7,7 @@ from engine.formats.json_object import Json
 
 
 def logins(environment: Mapping[str, str], *, with_passwords: bool = False) -> dict[str, Json]:
-    """Fields of the connection for each kind of service that the variables name some for."""
+    """Returns the connection fields, such as user and database, that a server's variables set, by kind of service."""
     found: dict[str, Json] = {}
     for kind, facts in kinds.every():
         for field, names in facts.logins.items():

@@ -8,7 +8,7 @@ from contextlib import aclosing
 
 from engine import kinds, managers
 from engine.inspection.checks import probe_for
-from engine.inspection.ports.protocols import answered
+from engine.inspection.ports.protocols import run_in_thread
 from engine.target import Node, Target
 from engine.wire import reach
 
@@ -21,15 +21,16 @@ Found = dict[tuple[str, str], dict[str, str]]  # by service and name, the value 
 
 
 def read(services: Mapping[str, Target], timeout: float) -> Found:
-    return answered(_read_all(services, timeout))
+    """Reads the settings of all nodes within `timeout`, and returns each node's value by service and setting."""
+    return run_in_thread(_read_all(services, timeout))
 
 
 async def _read_all(services: Mapping[str, Target], timeout: float) -> Found:
     found: Found = defaultdict(dict)
     tasks = [
-        asyncio.create_task(_read(name, service.checked_as, node, found))
+        asyncio.create_task(_read_node(name, service.checked_as, node, found))
         for name, service in services.items()
-        if kinds.of(service.checked_as).settings
+        if kinds.facts_of(service.checked_as).settings
         for node in service.nodes
     ]
     if not tasks:
@@ -42,7 +43,7 @@ async def _read_all(services: Mapping[str, Target], timeout: float) -> Found:
     return found
 
 
-async def _read(service: str, kind: str, node: Node, found: Found) -> None:
+async def _read_node(service: str, kind: str, node: Node, found: Found) -> None:
     names, session = managers.settings(kind), probe_for(kind).session(node)
     try:
         await reach.resolve(node.host, node.port)
@@ -56,5 +57,6 @@ async def _read(service: str, kind: str, node: Node, found: Found) -> None:
 
 
 def as_text(value: object) -> str | None:
+    """Returns a setting's value as text, or None if it is missing or could hold a URL, a login or markup."""
     text = str(value).lower() if isinstance(value, bool) else str(value)
     return text if value is not None and PLAIN_VALUE.fullmatch(text) else None

@@ -9,9 +9,10 @@ _DATABASES = re.compile(r"(?ms)^[ \t]*\[databases\](.*?)(?=^[ \t]*\[|\Z)")
 
 
 def routes(text: str) -> Iterator[tuple[int, Route]]:
+    """Yields PgBouncer's port with the servers that its configuration lists for it."""
     databases = re.findall(r"=(.*)", "\n".join(_DATABASES.findall(text)))
     servers = [
-        f"{_over_tcp(host)}:{_setting('port', line, '5432')}"
+        f"{_tcp_host(host)}:{_setting('port', line, '5432')}"
         for line in databases
         for host in _setting("host", line, "").split(",")
     ]
@@ -19,8 +20,8 @@ def routes(text: str) -> Iterator[tuple[int, Route]]:
         yield int(port), Route.to(servers)
 
 
-def _over_tcp(host: str) -> str:
-    """Without a host, or with a path, PgBouncer uses the Unix socket of a server on its own host."""
+def _tcp_host(host: str) -> str:
+    """Returns "localhost" for an empty host or a socket path, which both mean a server on PgBouncer's own host."""
     return "localhost" if host[:1] in ("", "/", "@") else host
 
 

@@ -84,27 +84,29 @@ def kind_of(words: Sequence[str]) -> str:
     if words and words[0] in IMAGES:
         return IMAGES[words[0]]
     names = {name for word in words[:MAX_WORDS] for name in _names(word)}
-    return next((kind for kind, facts in _recognized() if names.intersection(facts.programs)), "")
+    return next((kind for kind, facts in _kinds_and_probes() if names.intersection(facts.programs)), "")
 
 
 def kind_at(port: int) -> str:
     """The kind of the servers that usually listen on `port`; "" where there are none."""
-    return next((kind for kind, facts in _recognized() if port in facts.ports), "")
+    return next((kind for kind, facts in _kinds_and_probes() if port in facts.ports), "")
 
 
-def _recognized() -> Iterator[tuple[str, kinds.Kind | type[Probe]]]:
-    """What has programs and ports: the kinds, then the probes of plug-ins that have no kind."""
+def _kinds_and_probes() -> Iterator[tuple[str, kinds.Kind | type[Probe]]]:
+    """Yields all that declare usual programs and ports: the kinds, and then the probes of plug-ins without a kind."""
     yield from kinds.every()
     yield from sorted(PROBES.foreign.all().items())
 
 
 def image_name(image: str) -> str:
-    """`registry.example:5000/team/redis:7@sha256:…` -> `redis`."""
+    """Returns the bare name of an image: `redis` for `registry.example:5000/team/redis:7@sha256:…`."""
     return image.partition("@")[0].rpartition("/")[2].partition(":")[0]
 
 
 def _names(word: str) -> tuple[str, str]:
-    """`/usr/bin/redis-server` and `redis-server:` name a program; `org.apache.zookeeper.QuorumPeerMain` a class."""
+    """Returns a word as the name of a program and of a class: `redis-server` for its path, `QuorumPeerMain` for its full
+    name.
+    """
     name = os.path.basename(word.partition(" ")[0].rstrip(":"))
     return name, name.rpartition(".")[2]
 
@@ -135,34 +137,36 @@ def service_name(
         given and given[1],
         known != "http" and known,
         built_as,
-        application and _telling(application[1].split(".")),
-        INTERPRETERS.fullmatch(program) and _script(words[1:], folder),
-        _package(folder),
-        _telling(Path(folder).parts[1:]),
+        application and _last_specific_part(application[1].split(".")),
+        INTERPRETERS.fullmatch(program) and _name_from_script(words[1:], folder),
+        _name_in_package_json(folder),
+        _last_specific_part(Path(folder).parts[1:]),
     )
     return next((name for name in names if name), program or "service")
 
 
 def _name_in_pm2(environment: Mapping[str, str]) -> str:
-    """In cluster mode, pm2's variables are one JSON text. Its default name is that of the script, such as `index`."""
+    """Returns the app's name in pm2's variables, or "" for a generic one such as `index`. In cluster mode they are one
+    JSON text.
+    """
     with suppress(ValueError, LookupError, TypeError, RecursionError):
         own = json.loads(environment["pm2_env"]) if "pm2_env" in environment else environment
         if "pm_id" in own and not RUNNERS.fullmatch(name := str(own["name"])):
-            return _telling([name])
+            return _last_specific_part([name])
     return ""
 
 
 def plain_name(program: str) -> str:
-    """`redis` for `redis-server`."""
+    """Returns a program's name without a suffix such as `-server`: `redis` for `redis-server`."""
     return re.sub(r"^php[\d.]*-fpm[\d.]*$", "php-fpm", re.sub(r"-(server|node|daemon)$", "", program))
 
 
-def _telling(parts: Sequence[str]) -> str:
-    """The last part of a path that says what it is."""
+def _last_specific_part(parts: Sequence[str]) -> str:
+    """Returns the last part of a path that is not as generic as `app` or `bin`, or ""."""
     return next((part for part in reversed(parts) if part.lower() not in UNTELLING), "")
 
 
-def _script(words: Sequence[str], folder: str) -> str:
+def _name_from_script(words: Sequence[str], folder: str) -> str:
     """What an interpreter runs: `shop` for `-m shop`, `/srv/shop.py` and `/srv/shop/index.js`; "" for code."""
     rest = iter(words)
     for word in rest:
@@ -176,18 +180,18 @@ def _script(words: Sequence[str], folder: str) -> str:
             modules = base.split(".") if base == name else [base]
             if RUNNERS.fullmatch(base) or RUNNERS.fullmatch(modules[-1]):
                 return ""
-            own = _telling(modules) or _package(os.path.join(folder, path))
-            return own or _installed(word) or _telling(path.split("/"))
+            own = _last_specific_part(modules) or _name_in_package_json(os.path.join(folder, path))
+            return own or _node_package_name(word) or _last_specific_part(path.split("/"))
     return ""
 
 
-def _installed(script: str) -> str:
+def _node_package_name(script: str) -> str:
     """`directus` for `node_modules/.bin/directus` and `node_modules/directus/cli.js`; "" for a mere runner."""
     found = re.search(r"node_modules/(?:\.bin/|@)?([\w-]+)", script)
     return found[1] if found and not RUNNERS.fullmatch(found[1]) else ""
 
 
-def _package(folder: str) -> str:
+def _name_in_package_json(folder: str) -> str:
     """The name in the package.json of a directory or of the one above `dist` or `src`, without its scope."""
     path = Path(folder)
     if not path.is_absolute():
@@ -195,7 +199,7 @@ def _package(folder: str) -> str:
     for near in (path, path.parent) if path.name in UNTELLING else (path,):
         try:
             if (file := near / "package.json").is_file() and file.stat().st_size <= MAX_PACKAGE:
-                return _telling(json.loads(file.read_bytes())["name"].split("/")).lstrip("@")
+                return _last_specific_part(json.loads(file.read_bytes())["name"].split("/")).lstrip("@")
         except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
             continue
     return ""

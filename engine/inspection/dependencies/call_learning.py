@@ -1,6 +1,6 @@
 """Learns the dependencies of a service from its traffic.
 
-with watching(service, others) as watch:
+with watch_calls(service, others) as watch:
     ...  # send requests
 learnt = learn(watch)
 """
@@ -61,10 +61,11 @@ class Watch:
 
 
 @contextmanager
-def watching(
+def watch_calls(
     service: Target, others: Sequence[Target] = (), *, first: Callable[[], object] = lambda: None
 ) -> Iterator[Watch]:
-    """Sends nothing and changes nothing. `others` are the known services, whether it lists them or not.
+    """Records the connections of the service during the block, without sending or changing anything. `others` are all
+    known services, listed by it or not.
 
     `first` is called while the watcher's process starts, and is not watched.
     """
@@ -75,14 +76,16 @@ def watching(
             watcher = stack.enter_context(closing(call_record.Watcher()))
         first()
         with suppress(OSError), host_snapshot.taken():
-            if watcher and (pids := [pid for each in _listed(watch) for pid in family_of(each)]):
+            if watcher and (
+                pids := [pid for each in _service_and_dependencies(watch) for pid in family_of(each)]
+            ):
                 watcher.begin(pids)
                 watch.is_on = True
         yield watch
         watch.record = watcher.end() if watcher and watch.is_on else None
 
 
-def _listed(watch: Watch) -> list[Target]:
+def _service_and_dependencies(watch: Watch) -> list[Target]:
     """Returns the service and all that it is known to depend on."""
     known, listed = {other.name: other for other in watch.others}, [watch.service]
     for service in listed:
@@ -92,13 +95,14 @@ def _listed(watch: Watch) -> list[Target]:
 
 @host_snapshot.taken()
 def learn(watch: Watch, *, ask: bool = True) -> Learnt:
-    """With `ask`, it connects to each new server that was called, to learn its kind and its followers.
+    """Returns the dependencies that the recorded connections show. With `ask`, it connects to each new server to learn
+    its kind and its followers.
 
     It asks the listed services for their advertised addresses, and connects to no other port.
     """
-    record, listed = watch.record or call_record.Record(), _listed(watch)
-    calls = CallMap(record, listed, watch.others, _advertised(listed) if record.connects else {})
-    found = _discovered(calls, (watch.service, *watch.others), ask=ask)
+    record, listed = watch.record or call_record.Record(), _service_and_dependencies(watch)
+    calls = CallMap(record, listed, watch.others, _advertised_addresses(listed) if record.connects else {})
+    found = _discover_new_services(calls, (watch.service, *watch.others), ask=ask)
 
     def name_of(party: Party) -> str:
         return found[party].service.name if party in found else party.name_or_address
@@ -141,23 +145,25 @@ def learn(watch: Watch, *, ask: bool = True) -> Learnt:
     )
 
 
-def _advertised(services: Sequence[Target]) -> dict[str, list[str]]:
+def _advertised_addresses(services: Sequence[Target]) -> dict[str, list[str]]:
     told = {}
     for service in services:
         with suppress(Refused):  # a fault on the calls to it says why
-            told[service.name] = advertised_addresses.advertised(service)
+            told[service.name] = advertised_addresses.find_advertised(service)
     return told
 
 
 def _behind(name: str, needs: dict[str, list[str]]) -> list[str]:
-    """A call back to a caller, such as a webhook, is no dependency."""
+    """Returns the service and all that it needs, directly or indirectly. A call from these back to it, such as a webhook,
+    is no dependency.
+    """
     names = [name]
     for each in names:
         names += [other for other in needs.get(each, ()) if other not in names]
     return names
 
 
-def _discovered(calls: CallMap, known: Sequence[Target], *, ask: bool) -> dict[Party, Discovered]:
+def _discover_new_services(calls: CallMap, known: Sequence[Target], *, ask: bool) -> dict[Party, Discovered]:
     """Returns the new services under free names. Servers that were started alike are nodes of one."""
     parties = [party for party in calls.parties if ask or not party.is_guess]
     endpoints = [replace(e, calls=frozenset()) for party in parties for e in party.endpoints]
@@ -166,7 +172,7 @@ def _discovered(calls: CallMap, known: Sequence[Target], *, ask: bool) -> dict[P
     found, services = {}, []
     discovered = discovery.of_endpoints(endpoints, ask=ask)
     if ask:
-        discovered = _completed(discovered, known)
+        discovered = _add_followers(discovered, known)
     taken = {each.name for each in known}
     stores = {one.service.entry: one.service.name for one in discovered if one.service.entry}
     for one in discovered:
@@ -185,7 +191,7 @@ def _discovered(calls: CallMap, known: Sequence[Target], *, ask: bool) -> dict[P
     return found
 
 
-def _completed(called: Sequence[Discovered], known: Sequence[Target]) -> tuple[Discovered, ...]:
+def _add_followers(called: Sequence[Discovered], known: Sequence[Target]) -> tuple[Discovered, ...]:
     """Gives each store its followers. No node belongs to two services."""
     services = list(called)
     for i, one in enumerate(called):
@@ -209,6 +215,6 @@ def _notes(watch: Watch, calls: CallMap) -> Iterator[str]:
     elif watch.record is None:
         yield "The calls were not watched: the kernel does not list its sockets."
     if watch.record and watch.record.is_sampled:
-        yield BUSY if kernel_attributes.holds(NET_RAW) else SAMPLED
+        yield BUSY if kernel_attributes.has_capability(NET_RAW) else SAMPLED
     elif calls.missed:
         yield f"Short connections may have been missed: the caller of {count(calls.missed, 'address')} was not found."

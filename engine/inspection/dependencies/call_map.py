@@ -45,12 +45,12 @@ class Party:
 
     @property
     def keys(self) -> set[str]:
-        """Those of the nodes that discovery makes of its endpoints."""
+        """Returns the keys of the nodes that discovery would make of the party's endpoints."""
         return {Node("", e.address, "", *next(iter(e.driver.items()), ("", {}))).key for e in self.endpoints}
 
     @property
     def name_or_address(self) -> str:
-        """A new server has only its address until discovery makes a service of it; "" if it has no port."""
+        """Returns the party's name, or the address of a new server that has no name yet ("" without a port)."""
         return self.endpoints[0].address if self.endpoints else self.name
 
     @property
@@ -81,7 +81,8 @@ def _pids_of(node: Node) -> list[int]:
 
 
 class CallMap:
-    """`listed` are the service and those that it is known to need. `others` are all known services.
+    """Finds who calls whom in a recording. `listed` are the service and its known dependencies, and `others` all known
+    services.
 
     `advertised` has further addresses of services, by their names.
     """
@@ -99,12 +100,12 @@ class CallMap:
         self._places, self._called = Places(record), dict[tuple[object, ...], Party | None]()
         self._connects = [each for each in record.connects if not _is_of_host(each)]
         for service in listed:
-            self._of_known(service)
+            self._party_for_service(service)
         self._connects += [self._places.as_seen(each) for each in self._connects if not each.lineage]
         self._connects += list(self._places.standbys(self._connects))
-        self.calls = self._follow()
+        self.calls = self._follow_calls()
         if self._add_workers():
-            self.calls = self._follow()
+            self.calls = self._follow_calls()
 
     @property
     def unseen(self) -> list[str]:
@@ -122,7 +123,7 @@ class CallMap:
 
     @property
     def missed(self) -> int:
-        """The number of addresses that were called, and never by a process that was found."""
+        """Returns how many addresses were called only by processes that could not be identified."""
         found = {(each.host, each.port) for each in self._connects if each.lineage}
         lost = (each for each in self._connects if not each.lineage and not self._places.is_refused(each))
         entry = {node.port for node in self._known[0].nodes_and_entry}
@@ -149,8 +150,8 @@ class CallMap:
             ):
                 yield caller, called
 
-    def _follow(self) -> list[Call]:
-        """Repeats until no new party turns up. A process belongs to the smallest family that has it."""
+    def _follow_calls(self) -> list[Call]:
+        """Returns the calls of all parties, and repeats until no new party turns up."""
         while True:
             size, calls = len(self.parties), []
             owners = self._owners()
@@ -163,6 +164,7 @@ class CallMap:
                 return calls
 
     def _owners(self) -> dict[int, Party]:
+        """Returns the party of each pid. A process that is in several belongs to the smallest."""
         by_size = sorted(self.parties, key=lambda party: len(party.pids))
         return {pid: party for party in reversed(by_size) for pid in party.pids}
 
@@ -173,23 +175,28 @@ class CallMap:
         return self._called.get(key)
 
     def _party_at(self, caller: Party, connect: call_record.Connect) -> Party | None:
+        """Returns the party that the connection reaches, or None if it is no dependency, such as a call within a cluster."""
         places = self._places
         own = caller.service.depends_on if caller.service else ()
         for service in sorted(self._known, key=lambda each: each.name not in own):
             managers = (urlsplit(url).netloc for url in service.connection.manager if urlsplit(url).hostname)
             addresses = (*_addresses(service), *self._advertised.get(service.name, ()), *managers)
             if any(places.leads_to(connect, address) for address in addresses):
-                return self._of_known(service)
-        if kinds.of(caller.kind).advertises:  # it calls the other nodes of its cluster, on any of their ports
+                return self._party_for_service(service)
+        if kinds.facts_of(
+            caller.kind
+        ).advertises:  # it calls the other nodes of its cluster, on any of their ports
             return None
         listener, address = places.listener(connect), places.address(connect)
         if listed := next((name for name in own if places.leads_to(connect, name)), ""):
-            return self._plain(listed)
+            return self._party_for_address(listed)
         if listener and (not {*listener.pids}.isdisjoint(caller.pids) or _is_port_mapper(listener)):
             return caller
         if endpoints := places.endpoints(connect):
             return (
-                None if self._is_peer_port(caller, endpoints[0]) else self._of_endpoints(endpoints, listener)
+                None
+                if self._is_peer_port(caller, endpoints[0])
+                else self._party_for_endpoints(endpoints, listener)
             )
         if (
             not connect.port
@@ -198,8 +205,8 @@ class CallMap:
             or places.is_socket_pair(connect)
         ):
             return None
-        party = self._plain(address)
-        if not party.endpoints and (endpoint := self._of_cluster(caller, connect, address)):
+        party = self._party_for_address(address)
+        if not party.endpoints and (endpoint := self._guess_cluster_endpoint(caller, connect, address)):
             party.endpoints, party.is_guess = [endpoint], True
         return party
 
@@ -211,10 +218,12 @@ class CallMap:
         if not pids or listening.of_process(pids[0]).program != listening.of_process(caller.pids[0]).program:
             return False
         ports = (each.port for each in self._record.listeners if each.port and {*each.pids} & {*pids})
-        return not kinds.of(called.kind).replicator or any(port < called.own_port for port in ports)
+        return not kinds.facts_of(called.kind).replicator or any(port < called.own_port for port in ports)
 
-    def _of_cluster(self, caller: Party, connect: call_record.Connect, address: str) -> Endpoint | None:
-        """A server on another host that sends its clients to others, so that all of them must be one dependency.
+    def _guess_cluster_endpoint(
+        self, caller: Party, connect: call_record.Connect, address: str
+    ) -> Endpoint | None:
+        """Returns an endpoint for a remote server that sends its clients to others, so that all must be one dependency.
 
         It has the usual port of its kind, or a port that the caller's settings list for that kind.
         """
@@ -223,27 +232,29 @@ class CallMap:
         kind = advertised_addresses.kind_at(connect.port) or (
             ports.get(connect.port, "") if connect.port not in WEB else ""
         )
-        if not kinds.of(kind).advertises or self._places.is_refused(connect):
+        if not kinds.facts_of(kind).advertises or self._places.is_refused(connect):
             return None
         return Endpoint(
             kind, address, f"{kind} {connect.port} {connect.name.partition('.')[2]}", address, kind=kind
         )
 
-    def _of_endpoints(self, endpoints: Sequence[Endpoint], listener: call_record.Listener | None) -> Party:
+    def _party_for_endpoints(
+        self, endpoints: Sequence[Endpoint], listener: call_record.Listener | None
+    ) -> Party:
         first, at = endpoints[0], {e.address for e in endpoints} - {""}
         pids = _places.pids_of_endpoint(first) or (listener.pids if listener else [])
         for service in self._known:
             is_portless = not at and any(node.portless for node in service.nodes)
             if at & set(_addresses(service)) or (is_portless and not {*pids}.isdisjoint(family_of(service))):
-                return self._of_known(service)
+                return self._party_for_service(service)
         new = Party(first.service, pids, endpoints=endpoints)
         return next((party for party in self.parties if party.keys & new.keys), None) or self._add(new)
 
-    def _of_known(self, service: Target) -> Party:
+    def _party_for_service(self, service: Target) -> Party:
         known = next((party for party in self.parties if party.service is service), None)
         return known or self._add(Party(service.name, family_of(service), service))
 
-    def _plain(self, address: str) -> Party:
+    def _party_for_address(self, address: str) -> Party:
         return next((party for party in self.parties if party.name == address), None) or self._add(
             Party(address)
         )
@@ -253,20 +264,24 @@ class CallMap:
         return party
 
     def _add_workers(self) -> bool:
-        """Adds those that hold a connection to a store of the application, and are known or run its code."""
+        """Adds the workers that are connected to a store of the application, and are known or run its code. Returns
+        whether it found any.
+        """
         size, owners = len(self.parties), self._owners()
         known = {pid: s for s in self._known if s.kind == WORKER for pid in family_of(s) if pid not in owners}
-        for connect, users in self._shared(owners):
+        for connect, users in self._other_store_connections(owners):
             if service := next(filter(None, map(known.get, connect.lineage)), None):
-                self._of_known(service).is_worker = True
+                self._party_for_service(service).is_worker = True
             elif any(_runs_code_of(connect.lineage[0], user.pids[0]) for user in users) and (
                 endpoints := self._places.worker(connect.lineage[0])
             ):
-                self._of_endpoints(endpoints, None).is_worker = True
+                self._party_for_endpoints(endpoints, None).is_worker = True
         return len(self.parties) > size
 
-    def _shared(self, owners: dict[int, Party]) -> Iterator[tuple[call_record.Connect, set[Party]]]:
-        """Yields each stranger's connection to a store, with the parties that use that store."""
+    def _other_store_connections(
+        self, owners: dict[int, Party]
+    ) -> Iterator[tuple[call_record.Connect, set[Party]]]:
+        """Yields each connection to a store from a process of no party, with the parties that use that store."""
         stores = {
             call.called for call in self.calls if call.called.kind not in _NO_STORES or call.over_socket
         }
@@ -294,7 +309,7 @@ def _is_of_host(connect: call_record.Connect) -> bool:
 
 
 def _caller(connect: call_record.Connect, owners: dict[int, Party]) -> Party | None:
-    """What chaosboard starts is its own, unless that is a node."""
+    """Returns the party whose process opened the connection. A child of chaosboard has none, unless it is a node."""
     for pid in connect.lineage:
         if pid == os.getpid():
             break
@@ -308,7 +323,7 @@ def _addresses(service: Target) -> list[str]:
 
 
 def _is_port_mapper(listener: call_record.Listener) -> bool:
-    """An Erlang node, as of RabbitMQ, starts `epmd` as a daemon outside its own processes."""
+    """Returns whether the listener is `epmd`, which an Erlang node such as RabbitMQ starts outside its own processes."""
     with suppress(psutil.Error):
         return any(psutil.Process(pid).name() == "epmd" for pid in listener.pids[:1])
     return False
@@ -323,13 +338,16 @@ def _is_peer(caller: Party, connect: call_record.Connect) -> bool:
 
 
 def _has_terminal(pid: int) -> bool:
-    """psutil knows only the terminals that existed at its first call."""
+    """Returns whether the process has a terminal. It avoids psutil, which knows only the terminals from before its first
+    call.
+    """
     with open(f"/proc/{pid}/stat", "rb") as stat:
         return stat.read().rpartition(b")")[2].split()[4] != b"0"
 
 
 def _runs_code_of(pid: int, other: int) -> bool:
-    """Whether both have one runtime, and one directory or one user of their own.
+    """Returns whether two processes seem to be one application: they share a runtime, and a directory or a user of their
+    own.
 
     In a terminal it may be a person's console or script, so only the name of a worker counts there.
     """

@@ -18,7 +18,9 @@ JOB_TIME = 1.0  # seconds for a worker to take up what a pass has queued
 
 
 def send(service: Target, journeys: Sequence[Journey], services: Sequence[Target], *, writes: bool) -> bool:
-    """Returns whether each journey has made a whole, good pass. Without `writes`, no request changes data."""
+    """Sends a health check and one pass of each journey, and returns whether all passes were whole and good. Without
+    `writes`, no request changes data.
+    """
     with suppress(EngineError):
         checks.unreachable(service, HEALTH_TIMEOUT, with_faults=False)
     played = list(journeys) if writes else [part for journey in journeys for part in _reading_parts(journey)]
@@ -32,7 +34,7 @@ def send(service: Target, journeys: Sequence[Journey], services: Sequence[Target
                 for journey in played:
                     own = sorted(services, key=lambda each: each.name != (journey.service or service.name))
                     with suppress(EngineError):
-                        good.append(await _makes_pass(journey, own))
+                        good.append(await _play_journey(journey, own))
         await asyncio.sleep(JOB_TIME * has_jobs)  # nothing announces the end of a job
 
     asyncio.run(play())
@@ -40,8 +42,10 @@ def send(service: Target, journeys: Sequence[Journey], services: Sequence[Target
     return is_whole and 0 < sum(good) == len(played)
 
 
-async def _makes_pass(journey: Journey, services: Sequence[Target]) -> bool:
-    """Logs in anew if the pass fails with a kept login: the application may have been restarted since."""
+async def _play_journey(journey: Journey, services: Sequence[Target]) -> bool:
+    """Plays the journey and returns whether it passed. If a kept login fails it logs in anew, since the application may
+    have restarted.
+    """
     user = logins.kept_user(journey, services)
     kept = user.logins
     is_good = (await trial.perform(journey, services, effects=False, user=user)).ok

@@ -5,7 +5,7 @@ import asyncio
 from engine import kinds, managers
 from engine.inspection import checks
 from engine.inspection.checks import probe_for
-from engine.inspection.ports.protocols import answered
+from engine.inspection.ports.protocols import run_in_thread
 from engine.kinds import Failover as Failover
 from engine.target import Node, Target
 from engine.wire import reach
@@ -23,28 +23,30 @@ def failover_of(service: Target, *, live: bool = True) -> Failover:
     default = managers.stock_failover(service.kind)
     if not (live and default.seconds and service.nodes):
         return default
-    return max(answered(_read_all(service, TIMEOUT)), default=default)
+    return max(run_in_thread(_read_all(service, TIMEOUT)), default=default)
 
 
 def known_failover(service: Target, *, is_cut_off: bool = False) -> Failover | None:
-    """As `failover_of`, for a verdict: it waits longer, and returns None if neither the nodes nor the kind tell."""
+    """Returns the longest failover time for a verdict, or None if neither the nodes nor the kind tell it. It waits longer
+    than `failover_of`.
+    """
     default = managers.stock_failover(service.kind)
     return max(
-        answered(_read_all(service, PATIENCE, is_cut_off=is_cut_off)),
+        run_in_thread(_read_all(service, PATIENCE, is_cut_off=is_cut_off)),
         default=default if default.seconds else None,
     )
 
 
 def is_leaderless(service: Target) -> bool:
     """Whether the nodes work without a single leader, as in Galera."""
-    if not (kinds.of(service.kind).may_lack_leader and len(service.nodes) > 1):
+    if not (kinds.facts_of(service.kind).may_lack_leader and len(service.nodes) > 1):
         return False
     views = [answer.view for answer in checks.ask_nodes(service)]
     return any(views) and checks.leader_of(service, views) is None
 
 
 async def _read_all(service: Target, timeout: float, *, is_cut_off: bool = False) -> list[Failover]:
-    tasks = [asyncio.create_task(_read(node, is_cut_off=is_cut_off)) for node in service.nodes]
+    tasks = [asyncio.create_task(_read_failover(node, is_cut_off=is_cut_off)) for node in service.nodes]
     for _ in range(TURNS):
         await asyncio.wait(tasks, timeout=timeout / TURNS)
     for task in tasks:
@@ -53,7 +55,7 @@ async def _read_all(service: Target, timeout: float, *, is_cut_off: bool = False
     return [result for result in results if isinstance(result, Failover)]
 
 
-async def _read(node: Node, *, is_cut_off: bool) -> Failover | None:
+async def _read_failover(node: Node, *, is_cut_off: bool) -> Failover | None:
     session = probe_for(node.kind).session(node)
     try:
         await reach.resolve(node.host, node.port)

@@ -12,9 +12,11 @@ from engine.target import Target
 
 
 def with_followers(called: Discovered, taken: Collection[str]) -> Discovered:
-    """Finds the other nodes as for the store's URL. `taken` are the addresses of nodes that belong to other services."""
+    """Returns the called store with all its nodes, found as for its URL. `taken` are the addresses of other services'
+    nodes.
+    """
     service = called.service
-    if "" not in kinds.of(service.kind).membership or "kubernetes" in service.selector:
+    if "" not in kinds.facts_of(service.kind).membership or "kubernetes" in service.selector:
         return called
     own, login = sorted(node.address for node in service.nodes), dump(service.connection)
     given = [Endpoint(service.name, at, service.name, at, kind=service.kind, connection=login) for at in own]

@@ -15,7 +15,7 @@ from engine.inspection.configuration.programs import kind_at
 from engine.inspection.discovery import Discovered
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.members.local import is_cluster_software
-from engine.inspection.ports.protocols import answered, healthy_pages
+from engine.inspection.ports.protocols import healthy_pages, run_in_thread
 from engine.inspection.sources import processes as of_processes
 from engine.inspection.sources.containers import Containers
 from engine.target import Target, split_address, urls
@@ -23,8 +23,9 @@ from engine.target import Target, split_address, urls
 MAX_PORTS = 5  # beside its own, that are asked for a health page
 
 
-def serving(url: str) -> Discovered:
-    """Its node keeps the address of the URL, and its connection the scheme, path and login. Sends nothing.
+def service_at_url(url: str) -> Discovered:
+    """Returns the service behind a URL, with its driver if it runs on this host. It keeps the URL's address, scheme, path
+    and login, and sends nothing.
 
     Raises BadInput for a wrong URL.
     """
@@ -35,7 +36,7 @@ def serving(url: str) -> Discovered:
     except BadInput as error:
         raise BadInput([Problem("url", error.problems[0].message)]) from None
     node = plain.nodes[0]
-    for found in discovery.of_endpoints(_endpoints(node.host, node.port)[:1], ask=False):
+    for found in discovery.of_endpoints(_local_endpoints(node.host, node.port)[:1], ask=False):
         own = replace(found.service.nodes[0], address=node.address)
         service = replace(plain, name=found.service.name, nodes=(own,))
         return replace(found, service=service, missing=(), answers=True)
@@ -47,22 +48,22 @@ def is_data_store(service: Target) -> bool:
     """Whether its kind, or else its program or port, is that of a database or broker. Sends nothing."""
     node = service.nodes[0]
     if service.kind != "http":
-        return bool(kinds.of(service.kind).membership)
+        return bool(kinds.facts_of(service.kind).membership)
     by_port = Endpoint("", node.address, "", kind=kind_at(node.port))
-    return is_cluster_software(next(iter(_endpoints(node.host, node.port)), by_port))
+    return is_cluster_software(next(iter(_local_endpoints(node.host, node.port)), by_port))
 
 
 def health_pages(service: Target) -> list[Json]:
     """The pages that the settings of its process name and that answer well, as fields of its connection."""
     node = service.nodes[0]
-    pages = next((endpoint.health_pages for endpoint in _endpoints(node.host, node.port)), ())
-    return answered(healthy_pages(node.address, service.connection, pages)) if pages else []
+    pages = next((endpoint.health_pages for endpoint in _local_endpoints(node.host, node.port)), ())
+    return run_in_thread(healthy_pages(node.address, service.connection, pages)) if pages else []
 
 
 def other_ports(service: Target) -> list[int]:
     """The further ports of its process or container that discovery may ask, such as one for management."""
     node = service.nodes[0]
-    own = next(iter(_endpoints(node.host, node.port)), None)
+    own = next(iter(_local_endpoints(node.host, node.port)), None)
     if own is None or own.balances:
         return []
     if own.inside:
@@ -76,14 +77,16 @@ def other_ports(service: Target) -> list[int]:
     return sorted(filter(of_processes.may_ask, ports - {node.port}))[:MAX_PORTS]
 
 
-def _endpoints(host: str, port: int) -> list[Endpoint]:
-    """A container comes first, since its engine's proxy may hold the port."""
+def _local_endpoints(host: str, port: int) -> list[Endpoint]:
+    """Returns the endpoints of the container or process at this address. A container comes first, since its engine's
+    proxy may hold the port.
+    """
     try:
         hosts = {str(info[4][0]) for info in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)}
     except OSError:
         return []
     is_local = any(map(processes.is_local, hosts))
-    at = {listening.reached(each, port) for each in hosts}
+    at = {listening.reachable_address(each, port) for each in hosts}
     everywhere = {f"127.0.0.1:{port}"} if address_owners.is_also_at_loopback(host, port) else set()
     with suppress(EngineError):
         known = at | everywhere

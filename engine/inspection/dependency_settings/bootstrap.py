@@ -15,7 +15,9 @@ SETTING = re.compile(r"(?:export +|--|-D)?([A-Za-z][\w.-]{0,200}) *[=:] *(\S.*)"
 
 
 def read(line: str) -> tuple[str, list[str]] | None:
-    """The kind and the addresses; None if the line is no such setting. Raises ValueError for a bad address."""
+    """Parses a setting that lists servers into their kind and addresses, or returns None for any other line. Raises
+    ValueError for a bad address.
+    """
     if not (setting := SETTING.fullmatch(line.strip())):
         return None
     for name, kind in kinds.every():
@@ -31,7 +33,7 @@ def read(line: str) -> tuple[str, list[str]] | None:
 
 
 def of_processes(pids: Sequence[int]) -> Iterator[tuple[str, list[str]]]:
-    """Those in the environment and on the command line of the first process."""
+    """Yields the kind and addresses of each list of servers in the first process's environment and command line."""
     with suppress(psutil.Error, OSError):
         for process in map(psutil.Process, pids[:1]):
             for line in (*process.cmdline()[:MAX_WORDS], *map("=".join, process.environ().items())):

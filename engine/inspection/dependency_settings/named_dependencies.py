@@ -7,28 +7,30 @@ from urllib.parse import unquote, urlsplit
 from engine import kinds
 from engine.formats.json_object import Json
 from engine.inspection.configuration.programs import MAX_WORDS
-from engine.inspection.workloads.hosts import Named, named
+from engine.inspection.workloads.hosts import Named, named_hosts
 from engine.inspection.workloads.variables import MAX_LENGTH
 
 
 def dependencies(environment: Mapping[str, str], words: Sequence[str]) -> dict[Named, Json]:
-    """Each host, with the user and the database of its URL. Passwords are never kept."""
+    """Returns each host that the variables and arguments name, with the user and database of its URL. Passwords are never
+    kept.
+    """
     variables = {
         name: value
         for name, value in environment.items()
         if len(value) <= MAX_LENGTH and not name.lower().endswith("_proxy")
     }
-    hosts = named(variables, [word for word in words[:MAX_WORDS] if len(word) <= MAX_LENGTH])
+    hosts = named_hosts(variables, [word for word in words[:MAX_WORDS] if len(word) <= MAX_LENGTH])
     logins: dict[Named, Json] = {}
     for url in (value for value in variables.values() if "://" in value):
-        for host in named({}, [url]):
+        for host in named_hosts({}, [url]):
             logins[host] = logins.get(host) or _login(host, url)
     return {host: logins.get(host, {}) for host in sorted(hosts)}
 
 
 def _login(host: Named, text: str) -> Json:
-    """Other kinds may have a token in the place of the user."""
-    facts = kinds.of(host.kind)
+    """Returns the user and database in a URL, for kinds that have both. Other kinds may have a token in the user's place."""
+    facts = kinds.facts_of(host.kind)
     with suppress(ValueError):
         url = urlsplit(text)
         if facts.has_users and facts.has_databases and url.username and url.hostname == host.host:

@@ -18,7 +18,7 @@ from engine.formats.json_object import Json
 from engine.host.code import own_code
 from engine.host.process_tracking import host_snapshot
 from engine.inspection.configuration.programs import UNTELLING
-from engine.inspection.dependency_settings.spring_settings import Settings, decoded, read, settings_of
+from engine.inspection.dependency_settings.spring_settings import Settings, decode_text, read, settings_of
 
 MANAGEMENT_PORT = "management.server.port"
 MAX_NAME = 60  # characters
@@ -40,7 +40,8 @@ _ADDRESS = re.compile(r"(\[[\da-f:]+\]|[a-z0-9_][\w.-]*)(?::(\d{1,5}))?")
 
 @dataclass(frozen=True)
 class Boot:
-    """The defaults are those of any other process. `name` is spring.application.name, and `built_as` its stand-in.
+    """What discovery knows of a Spring Boot process. The defaults stand for any other process. `name` is
+    spring.application.name, and `built_as` its stand-in.
 
     `calls` are hosts and ports. `port` is that of its web server, and `management_port` Actuator's own, or 0.
     """
@@ -54,7 +55,7 @@ class Boot:
     additional_paths: tuple[str, ...] = ()  # always at `port`
 
     def health_pages(self, port: int, reached: dict[int, int]) -> tuple[Json, ...]:
-        """Fields of the connection for the server's `port`, the best first.
+        """Returns the possible health pages for the server's `port` as connection fields, the best first.
 
         `reached` has each port that the server listens on and that may be asked, with its number outside a container.
         """
@@ -78,18 +79,21 @@ def of_process(pid: int) -> Boot:
         OSError, LookupError, ValueError, RuntimeError, psutil.Error, zipfile.BadZipFile, EngineError
     ):
         if pid and (command := own_code.java_command(pid)):
-            return _boot(command)
+            return _read_boot_settings(command)
     return Boot()
 
 
-def _boot(command: own_code.JavaCommand) -> Boot:
+def _read_boot_settings(command: own_code.JavaCommand) -> Boot:
     own = command.own_entries
-    manifest = "\n".join(decoded(read(entry, "META-INF/MANIFEST.MF")) for entry in own).replace("\n ", "")
-    contents = "\n".join([manifest, *(each.name for each in command.class_path), *_packed(own)])
+    manifest = "\n".join(decode_text(read(entry, "META-INF/MANIFEST.MF")) for entry in own).replace("\n ", "")
+    contents = "\n".join([manifest, *(each.name for each in command.class_path), *_jar_contents(own)])
     if not re.search(r"spring-boot|org/springframework/boot/", contents):
         return Boot()
     settings = settings_of(command)
-    port, management = _port(settings.get("server.port", "8080")), _port(settings.get(MANAGEMENT_PORT))
+    port, management = (
+        _parse_port(settings.get("server.port", "8080")),
+        _parse_port(settings.get(MANAGEMENT_PORT)),
+    )
     management = 0 if management == port else management
     has_actuator = re.search(r"spring-boot-actuator|org/springframework/boot/actuate/", contents)
     main = re.search(r"^Start-Class: *(\S+)", manifest, re.MULTILINE)
@@ -104,7 +108,7 @@ def _boot(command: own_code.JavaCommand) -> Boot:
     )
 
 
-def _packed(entries: Sequence[Path]) -> Iterator[str]:
+def _jar_contents(entries: Sequence[Path]) -> Iterator[str]:
     """The libraries and classes inside its jar, also where that was unpacked."""
     for entry in entries:
         with suppress(OSError, zipfile.BadZipFile):
@@ -116,7 +120,9 @@ def _packed(entries: Sequence[Path]) -> Iterator[str]:
 
 
 def _built_as(command: own_code.JavaCommand, main: str) -> str:
-    """`orders` for orders-1.2.jar, for com.example.OrdersApplication, and for com.example.orders.Main."""
+    """Derives a name from the jar or main class: `orders` for orders-1.2.jar, com.example.OrdersApplication or
+    com.example.orders.Main.
+    """
     jar = re.sub(r"(-\d[\w.-]*|-exec|-boot)?\.[jw]ar$", "", command.jar)
     *package, name = main.split(".")
     name = re.sub(r"(Application|App|Main)?(Kt)?$", "", name, count=1)
@@ -125,12 +131,14 @@ def _built_as(command: own_code.JavaCommand, main: str) -> str:
 
 
 def _as_name(text: str) -> str:
-    """Is empty for a placeholder that the build did not fill in, such as @project.name@."""
+    """Turns the text into a valid service name, or "" for a placeholder that the build did not fill in, such as
+    @project.name@.
+    """
     text = unicodedata.normalize("NFC", text)
     return "" if re.fullmatch("@.*@", text) else re.sub(r"[^\w.]+", "-", text)[:MAX_NAME].strip("-.")
 
 
-def _port(text: str) -> int:
+def _parse_port(text: str) -> int:
     return int(text) if re.fullmatch(r"[0-9]{1,5}", text) and int(text) < 2**16 else 0
 
 
@@ -139,7 +147,9 @@ def _path(*parts: str) -> str:
 
 
 def _health_paths(settings: Settings, *, is_apart: bool) -> Iterator[str]:
-    """A management port has its own prefix, in place of those of the application."""
+    """Returns Actuator's paths for health, readiness and liveness. A separate management port (`is_apart`) has its own
+    prefix.
+    """
     own = ("server.servlet.context-path", "spring.mvc.servlet.path", "spring.webflux.base-path")
     health = (
         *map(settings.get, ("management.server.base-path",) if is_apart else own),
@@ -159,10 +169,12 @@ def _additional_paths(settings: Settings) -> Iterator[str]:
 
 def _calls(settings: Settings) -> Iterator[tuple[str, int]]:
     for names, usual in _DEPENDENCIES:
-        yield from next(filter(None, (_named_by(settings, f"spring.{name}", usual) for name in names)), ())
+        yield from next(
+            filter(None, (_addresses_in_property(settings, f"spring.{name}", usual) for name in names)), ()
+        )
 
 
-def _named_by(settings: Settings, name: str, usual: int) -> Sequence[tuple[str, int]]:
+def _addresses_in_property(settings: Settings, name: str, usual: int) -> Sequence[tuple[str, int]]:
     if not name.endswith(".host"):
         return list(_addresses(settings.partial(name), usual))
     port = settings.partial(f"{name.removesuffix('.host')}.port")
@@ -171,7 +183,7 @@ def _named_by(settings: Settings, name: str, usual: int) -> Sequence[tuple[str, 
 
 
 def _addresses(text: str, usual: int) -> Iterator[tuple[str, int]]:
-    """Reads a list of addresses or URLs. A URL may have a login and several hosts."""
+    """Yields the host and port of each entry in a list of addresses or URLs. A URL may have a login and several hosts."""
     for url in re.split(r",\s*(?=[\w:+]+://)", text.lower()):
         schemes, _, rest = url.partition("://") if "://" in url else ("", "", url)
         # Skip a URL whose hosts are in DNS, or are test containers.
@@ -180,5 +192,5 @@ def _addresses(text: str, usual: int) -> Iterator[tuple[str, int]]:
         port = next((_PORTS[word] for word in words if word in _PORTS), usual)
         hosts = re.split(r"[/?;]", rest, maxsplit=1)[0].rpartition("@")[2]
         for host in hosts.split(","):
-            if (found := _ADDRESS.fullmatch(host.strip())) and (number := _port(found[2] or str(port))):
+            if (found := _ADDRESS.fullmatch(host.strip())) and (number := _parse_port(found[2] or str(port))):
                 yield found[1].strip("[]"), number

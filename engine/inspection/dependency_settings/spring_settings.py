@@ -35,18 +35,20 @@ Properties = dict[str, str]  # by the canonical form of their names
 
 
 class Settings:
-    """`sources` has the weakest first."""
+    """The merged properties of several sources, of which a later one wins."""
 
     def __init__(self, sources: Sequence[Mapping[str, str]]) -> None:
         self.values = {name: value for source in sources for name, value in source.items()}
 
     def get(self, name: str, default: str = "") -> str:
-        """Returns "" for a value with a placeholder that is unknown here."""
+        """Returns a property with its placeholders filled in, or "" if one of them is unknown."""
         value = self.partial(name, default)
         return "" if UNKNOWN in value else value
 
     def partial(self, name: str, default: str = "") -> str:
-        """As `get`, but only an unknown placeholder is UNKNOWN: a URL has its host without its password too."""
+        """Returns a property with each unknown placeholder replaced by UNKNOWN, so a URL keeps its host without its
+        password.
+        """
         value = self.values.get(canonical(name), default)
         for _ in range(MAX_REPLACED):
             if len(value) > MAX_VALUE:
@@ -67,7 +69,7 @@ def canonical(name: str) -> str:
 
 
 def settings_of(command: own_code.JavaCommand) -> Settings:
-    given, files = _given(command), _Files(command)
+    given, files = _properties_outside_files(command), _Files(command)
     outer = Settings(given)
     names = outer.list("spring.config.name") or ["application"]
     groups = outer.list("spring.config.location") or LOCATIONS.split(",")
@@ -77,35 +79,37 @@ def settings_of(command: own_code.JavaCommand) -> Settings:
         for group in groups:
             for suffix in ("", *(f"-{profile}" for profile in profiles)):
                 for location in group.split(";"):
-                    yield from files.at(location, names, suffix, given)
+                    yield from files.load_documents(location, names, suffix, given)
 
     profiles = _profiles(Settings([*(each for each in documents(()) if not _condition(each)), *given]))
     return Settings([*(each for each in documents(profiles) if _applies(each, profiles, outer)), *given])
 
 
-def _given(command: own_code.JavaCommand) -> list[Properties]:
-    """Variables, system properties, the JSON text in either, and arguments."""
+def _properties_outside_files(command: own_code.JavaCommand) -> list[Properties]:
+    """Returns the properties from variables, system properties, their JSON text and arguments, the weakest first."""
     environment = command.process.environment
     options = [word for name in OPTIONS for word in environment.get(name, "").split()]
-    variables = _flat(environment.items())
+    variables = _flatten(environment.items())
     system, arguments = _options([*options, *command.options], "-D"), _options(command.arguments, "--")
     inline: Properties = {}
     with suppress(ValueError, RecursionError):
         text = (variables | system | arguments).get(canonical("spring.application.json"), "{}")
-        inline = _flat([("", json.loads(text))])
+        inline = _flatten([("", json.loads(text))])
     return [variables, system, inline, arguments]
 
 
 def _options(words: Iterable[str], prefix: str) -> Properties:
-    return _flat(word.removeprefix(prefix).partition("=")[::2] for word in words if word.startswith(prefix))
+    return _flatten(
+        word.removeprefix(prefix).partition("=")[::2] for word in words if word.startswith(prefix)
+    )
 
 
-def _flat(pairs: Iterable[tuple[str, object]]) -> Properties:
-    """A list, also one that is written as `name[0]` or NAME_0, becomes its items with commas between them."""
+def _flatten(pairs: Iterable[tuple[str, object]]) -> Properties:
+    """Flattens nested values into properties. A list, also one written as `name[0]` or NAME_0, is joined with commas."""
     flat: Properties = {}
     for name, value in pairs:
         if isinstance(value, dict):
-            flat |= _flat((f"{name}.{key}", inner) for key, inner in value.items())
+            flat |= _flatten((f"{name}.{key}", inner) for key, inner in value.items())
         elif item := re.fullmatch(r"(.*)(?:\[\d+\]|_\d_?)", name):
             key = canonical(item[1])
             flat[key] = ",".join(filter(None, [flat.get(key), str(value)]))
@@ -128,7 +132,7 @@ def _profiles(settings: Settings) -> list[str]:
 
 
 def _condition(document: Properties) -> tuple[str, ...]:
-    """Its profiles and its platform; empty for a document that always applies."""
+    """Returns the profiles and the platform for which a document is active, or () if it always is."""
     keys = (canonical(f"spring.config.activate.on-{part}") for part in ("profile", "cloud-platform"))
     values = tuple(document.get(key, "").strip() for key in keys)
     return values if any(values) else ()
@@ -138,14 +142,15 @@ def _applies(document: Properties, profiles: Sequence[str], outer: Settings) -> 
     expressions, platform = _condition(document) or ("", "")
     detected = "kubernetes" if outer.get("KUBERNETES_SERVICE_HOST") else "none"
     return platform.lower() in ("", outer.get("spring.main.cloud-platform", detected).lower()) and (
-        not expressions or any(_holds(each, profiles) for each in expressions[:MAX_VALUE].split(","))
+        not expressions
+        or any(_matches_profiles(each, profiles) for each in expressions[:MAX_VALUE].split(","))
     )
 
 
-def _holds(expression: str, profiles: Sequence[str]) -> bool:
+def _matches_profiles(expression: str, profiles: Sequence[str]) -> bool:
     """Evaluates a profile expression such as `prod & !(eu | us)`."""
 
-    def plain(text: str) -> str:
+    def evaluate_flat(text: str) -> str:
         terms = (term.split("&") for term in text.split("|"))
         return (
             "1" if any(all(part.count("!") % 2 != ("1" in part) for part in each) for each in terms) else "0"
@@ -153,8 +158,8 @@ def _holds(expression: str, profiles: Sequence[str]) -> bool:
 
     rest = re.sub(r"[^\s!&|()]+", lambda name: str(int(name[0] in profiles)), expression)
     while inner := re.search(r"\(([^()]*)\)", rest):
-        rest = rest.replace(inner[0], plain(inner[1]))
-    return plain(rest) == "1"
+        rest = rest.replace(inner[0], evaluate_flat(inner[1]))
+    return evaluate_flat(rest) == "1"
 
 
 class _Files:
@@ -164,7 +169,7 @@ class _Files:
         self._command, self._own, self._reading = command, command.own_entries, Reading()
         self._known: dict[str, list[Properties]] = {}
 
-    def at(
+    def load_documents(
         self,
         location: str,
         names: Sequence[str],
@@ -181,7 +186,7 @@ class _Files:
                 for each in imports.split(",")[:10] if imports else ():
                     is_relative = ":" not in each.removeprefix("optional:")
                     beside = os.path.join(os.path.dirname(file), each.strip().removeprefix("optional:"))
-                    for inner in self.at(
+                    for inner in self.load_documents(
                         beside if is_relative else each, names, suffix, given, [*within, file]
                     ):
                         yield inner | {
@@ -211,11 +216,11 @@ class _Files:
             with suppress(OSError, ValueError, RuntimeError, zipfile.BadZipFile, EngineError):
                 data = self._bytes(re.sub(r"\[\.\w+\]$", "", file))
                 if file.rstrip("]").endswith(".properties"):
-                    parts = _NEXT_DOCUMENT.split(decoded(data, "latin-1"))  # as Spring Boot reads them
-                    self._known[file] = [_flat(javaproperties.loads(part).items()) for part in parts]
+                    parts = _NEXT_DOCUMENT.split(decode_text(data, "latin-1"))  # as Spring Boot reads them
+                    self._known[file] = [_flatten(javaproperties.loads(part).items()) for part in parts]
                 elif file.rstrip("]").endswith(EXTENSIONS):
-                    documents = yaml_stream.documents(decoded(data), self._reading)
-                    self._known[file] = [_flat([("", document.value)]) for document in documents]
+                    documents = yaml_stream.documents(decode_text(data), self._reading)
+                    self._known[file] = [_flatten([("", document.value)]) for document in documents]
         return self._known.get(file, [])
 
     def _bytes(self, file: str) -> bytes:
@@ -242,5 +247,5 @@ def _start_of(path: Path) -> bytes:
         return file.read(MAX_FILE)
 
 
-def decoded(data: bytes, encoding: str = "utf-8-sig") -> str:
+def decode_text(data: bytes, encoding: str = "utf-8-sig") -> str:
     return re.sub(r"\r\n?", "\n", data.decode(encoding, "replace"))

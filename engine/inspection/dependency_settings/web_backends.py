@@ -26,7 +26,9 @@ _OF_APACHE = re.compile(r"""(unix:[^\s|"']+)\||(?<!\|)\b(?:fcgi|ajp|uwsgi|scgi):
 
 
 def backends_of(pid: int) -> list[str]:
-    """Returns each as `host:port` or `unix:PATH`; none for other programs and unreadable files."""
+    """Returns the backends of a running nginx or Apache as `host:port` or `unix:PATH`, or [] for other programs and
+    unreadable files.
+    """
     with suppress(psutil.Error, OSError):
         process = psutil.Process(pid)
         if (program := process.name()) in _USUAL:
@@ -53,33 +55,36 @@ def sockets_of(pid: int) -> list[str]:
 def is_same_socket(pid: int, path: str, other: str) -> bool:
     """Whether both paths are one file for the process, as through /var/run or a link to a version."""
     with suppress(OSError, ValueError):
-        return path == other or os.path.samefile(_within(pid, path), _within(pid, other))
+        return path == other or os.path.samefile(_path_in_process(pid, path), _path_in_process(pid, other))
     return False
 
 
-def _within(pid: int, path: str) -> str:
+def _path_in_process(pid: int, path: str) -> str:
     return f"/proc/{pid}/root{path}" if path.startswith("/") else f"/proc/{pid}/cwd/{path}"
 
 
 def _configuration(pid: int, program: str, line: str) -> str:
+    """Returns the configuration of a running nginx or Apache as one text, with all includes and without comments."""
     options = dict(re.findall(r"\s-([cfpd])\s*(\S+)", line))
     prefix = options.get("p") or options.get("d", "")
     named = options.get("c" if program in ("nginx", "openresty") else "f")
     paths = [os.path.join(prefix, named)] if named else _USUAL[program]
-    main = next((path for path in paths if os.path.isfile(_within(pid, path))), "")
+    main = next((path for path in paths if os.path.isfile(_path_in_process(pid, path))), "")
     folder, seen = os.path.dirname(main), set[str]()
     root = options.get("d") or (os.path.dirname(folder) if program == "httpd" else folder)
 
-    def text(file: str) -> str:
+    def read_with_includes(file: str) -> str:
         own = ""
         with suppress(OSError):
             if file not in seen and len(seen) < 5 * MAX_FILES and Path(file).is_file():
                 seen.add(file)
                 with open(file, encoding="utf-8", errors="replace") as lines:
                     own = _COMMENT.sub("", lines.read(MAX_CONFIGURATION))
-        return _INCLUDE.sub(lambda match: "\n".join(["", *map(text, included(match[1])), ""]), own)
+        return _INCLUDE.sub(
+            lambda match: "\n".join(["", *map(read_with_includes, matching_files(match[1])), ""]), own
+        )
 
-    def included(pattern: str) -> list[str]:
-        return sorted(glob.glob(_within(pid, os.path.join(root, pattern))))
+    def matching_files(pattern: str) -> list[str]:
+        return sorted(glob.glob(_path_in_process(pid, os.path.join(root, pattern))))
 
-    return text(_within(pid, main)) if main else ""
+    return read_with_includes(_path_in_process(pid, main)) if main else ""

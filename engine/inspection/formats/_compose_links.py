@@ -9,9 +9,9 @@ from engine.inspection.dependency_settings.named_dependencies import dependencie
 from engine.inspection.formats.compose_model import Service
 from engine.inspection.formats.compose_ports import Ports
 from engine.inspection.formats.compose_variables import Filled
-from engine.inspection.formats.reading import Reading, listed
+from engine.inspection.formats.reading import Reading, join_names
 from engine.inspection.sources.processes import OBSERVERS
-from engine.inspection.workloads.hosts import Named, named
+from engine.inspection.workloads.hosts import Named, named_hosts
 
 LOOPBACK = ("localhost", "127.0.0.1")
 DOCKER_HOST = "host.docker.internal"
@@ -46,7 +46,9 @@ class Links:
         }
 
     def of(self, name: str) -> dict[str, Json]:
-        """Each service that this one names, with the user and the database of its URL."""
+        """Returns the services that the settings and command of `name` refer to, each with the user and database of its
+        URL.
+        """
         service = self._services[name]
         if _is_observer(service):
             return {}
@@ -77,8 +79,8 @@ class Links:
 
     def _note_unknown(self, name: str, settings: Mapping[str, Filled]) -> None:
         unset = {variable for value in settings.values() for variable in value.unset}
-        if hosts := sorted(variable for variable in unset if named({variable: "host"}, ())):
-            self._reading.note(name, f"Dependencies may be missing: no value for {listed(hosts)}.")
+        if hosts := sorted(variable for variable in unset if named_hosts({variable: "host"}, ())):
+            self._reading.note(name, f"Dependencies may be missing: no value for {join_names(hosts)}.")
 
 
 def _networks(service: Service) -> Mapping[str, Mapping[Filled, object]]:
@@ -89,7 +91,7 @@ def _networks(service: Service) -> Mapping[str, Mapping[Filled, object]]:
 
 def _is_store(service: Service) -> bool:
     kind = kind_of_image(service)
-    return kind not in ("", "http", "grpc") and _image(service) not in kinds.of(kind).poolers
+    return kind not in ("", "http", "grpc") and _image(service) not in kinds.facts_of(kind).poolers
 
 
 def _is_observer(service: Service) -> bool:

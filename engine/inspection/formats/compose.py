@@ -18,7 +18,7 @@ from engine.inspection.formats._compose_links import Links, kind_of_image, setti
 from engine.inspection.formats.compose_model import Scope, Service
 from engine.inspection.formats.compose_ports import Ports
 from engine.inspection.formats.compose_variables import Filled, Variables
-from engine.inspection.formats.reading import Field, Reading, cut, listed, number, refusal
+from engine.inspection.formats.reading import Field, Reading, cut, join_names, number, refusal
 from engine.inspection.formats.yaml_stream import Document
 from engine.inspection.ports import traffic
 from engine.target import MAX_NODES
@@ -43,7 +43,7 @@ def is_compose(document: Document) -> bool:
 def variables_in(
     folder: Path, environment: Mapping[str, str], env_files: Sequence[Path], reading: Reading
 ) -> Variables:
-    """The environment, then the named files or else the folder's `.env`."""
+    """Returns Compose's variables: the environment, and then those of the named files or else of the folder's `.env`."""
     named = list(env_files) or [
         Path(name) for name in environment.get("COMPOSE_ENV_FILES", "").split(",") if name
     ]
@@ -66,7 +66,7 @@ def override_in(folder: Path) -> list[Path]:
 
 @dataclass(frozen=True)
 class Project:
-    """`name` is empty where it is not known, and so are the names of the containers."""
+    """A compose project. `name` is empty if it is not known, and then so are the names of its containers."""
 
     name: str
     services: dict[str, Service]
@@ -74,9 +74,9 @@ class Project:
 
     @classmethod
     def load(cls, documents: Sequence[Document], scope: Scope, profiles: Sequence[str] = ()) -> "Project":
-        """With the services of the active profiles. Raises BadInput."""
+        """Reads a project from its documents, with only the services of the active profiles. Raises BadInput."""
         values, reading = scope.variables.values, scope.variables.reading
-        name = _name(documents, scope)
+        name = _project_name(documents, scope)
         if name:
             scope = Scope(Variables({**values, "COMPOSE_PROJECT_NAME": name}, reading), scope.folder)
         active = set(profiles or map(str.strip, values.get("COMPOSE_PROFILES", "").split(",")))
@@ -87,7 +87,7 @@ class Project:
                 services[key] = service
             else:
                 how = "Add --profile" if scope.folder else "Remove `profiles`"
-                names = listed([profile.written for profile in service["profiles"]])
+                names = join_names([profile.written for profile in service["profiles"]])
                 reading.note(key, f"Skipped: needs the profile {names}. {how} to list it.")
         return cls(name, services, reading)
 
@@ -130,7 +130,9 @@ class Project:
         return Links(lasting, {name: self.ports(name) for name in lasting}, self.reading)
 
     def _lasting_needs(self, name: str) -> set[str]:
-        """In place of a job, what the job needs: who waits for a migration needs its database."""
+        """Returns what the service needs, with each job replaced by the job's needs: waiting for a migration means
+        needing its database.
+        """
         needs, passed = self.needs(name), set[str]()
         while jobs := (needs & self._jobs) - passed:
             passed |= jobs
@@ -139,13 +141,13 @@ class Project:
 
     def _endpoints(self, name: str) -> Iterator[Endpoint]:
         service = self.services[name]
-        if unset := sorted(set(_unset(service | {"environment": None}))):
-            self.reading.note(name, f"No value for {listed(unset)}.")
+        if unset := sorted(set(_unset_variables(service | {"environment": None}))):
+            self.reading.note(name, f"No value for {join_names(unset)}.")
         if not (replicas := self._replicas(name)):
             return
         needs, configured = self._lasting_needs(name), self._links.of(name)
         if absent := sorted(needs - self.services.keys()):
-            self.reading.note(name, f"Dependency on {listed(absent)} skipped: no such active service.")
+            self.reading.note(name, f"Dependency on {join_names(absent)} skipped: no such active service.")
         ports = self.ports(name)
         addresses = self._addresses(name, ports)
         if addresses and replicas > 1:
@@ -159,12 +161,12 @@ class Project:
         names = traffic.port_names(words, environment)
         known = logins(environment, with_passwords=self.reading.is_pasted)
         kind, calls = kind_of([image, *words]), frozenset(needs)
-        unknown = "127.0.0.1" if _on_host(service) else name
+        unknown = "127.0.0.1" if _uses_host_network(service) else name
         is_worker = not ports and workers.is_named_worker(
             [name, *words] if self._has_server({*needs, *configured}) else words
         )
         for index in range(1, replicas + 1):
-            container = self._container(name, index)
+            container = self._container_name(name, index)
             for address, port in addresses or [("" if is_worker and container else unknown, inside)]:
                 self.reading.addresses.spend()
                 yield Endpoint(
@@ -203,16 +205,16 @@ class Project:
 
     def _addresses(self, name: str, ports: list[Ports]) -> list[tuple[str, int]]:
         """The TCP addresses on this host, each with its port in the container."""
-        if _on_host(
+        if _uses_host_network(
             self.services[name]
         ):  # Docker publishes nothing: the container listens on the host itself
             ports = [Ports("", entry.target, entry.target, entry.protocol) for entry in ports]
         if other := [f"{entry}/{entry.protocol}" for entry in ports if entry.protocol != "tcp"]:
-            self.reading.note(name, f"Port {listed(other)} skipped: checks need TCP.")
+            self.reading.note(name, f"Port {join_names(other)} skipped: checks need TCP.")
         tcp = [entry for entry in ports if entry.protocol == "tcp"]
         if chosen := [str(entry) for entry in tcp if not entry.fixed]:
             self.reading.note(
-                name, f"Port {listed(chosen)} skipped: Docker chooses the host's port at start."
+                name, f"Port {join_names(chosen)} skipped: Docker chooses the host's port at start."
             )
         fixed = sorted((entry for entry in tcp if entry.fixed), key=lambda entry: len(entry.target) > 1)
         if (total := sum(len(entry.target) for entry in fixed)) > MAX_PORTS:
@@ -224,8 +226,10 @@ class Project:
         )
         return list(islice(addresses, MAX_PORTS))
 
-    def _container(self, name: str, index: int) -> str:
-        """Empty where the name is not certain: a fault must never hit another container."""
+    def _container_name(self, name: str, index: int) -> str:
+        """Returns the name of a replica's container, or "" if it is not certain: a fault must never hit another
+        container.
+        """
         named = self.services[name].get("container_name", Filled())
         if named.text or named.unset:
             if not named.unset and CONTAINER_NAME.fullmatch(named.text):
@@ -235,12 +239,12 @@ class Project:
         return f"{self.name}-{name}-{index}" if self.name else ""
 
 
-def _name(documents: Sequence[Document], scope: Scope) -> str:
+def _project_name(documents: Sequence[Document], scope: Scope) -> str:
     names = [scope.fill(Field(document.value)["name"]) for document in documents]
     named = next((name for name in reversed(names) if name.written), Filled())
     name = scope.variables.values.get("COMPOSE_PROJECT_NAME")
     if not name and named.unset:
-        cause = f"No value for {listed(list(named.unset))}"
+        cause = f"No value for {join_names(list(named.unset))}"
         scope.variables.reading.note("Project name", f"{cause}, so the names of containers are unknown.")
         return ""
     name = name or named.text or (scope.folder.name if scope.folder else "")
@@ -251,13 +255,13 @@ def _name(documents: Sequence[Document], scope: Scope) -> str:
     return normal
 
 
-def _on_host(service: Service) -> bool:
+def _uses_host_network(service: Service) -> bool:
     return bool(service.get("network_mode", Filled()).text == "host")
 
 
-def _unset(value: object) -> Iterator[str]:
+def _unset_variables(value: object) -> Iterator[str]:
     if isinstance(value, Filled):
         yield from value.unset
     elif isinstance(value, dict):
         for part in (*value, *value.values()):
-            yield from _unset(part)
+            yield from _unset_variables(part)

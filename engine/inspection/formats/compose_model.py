@@ -14,7 +14,7 @@ from typing import Any
 from engine.errors import BadInput
 from engine.inspection.formats import yaml_stream
 from engine.inspection.formats.compose_variables import Filled, Variables
-from engine.inspection.formats.reading import MAX_SERVICES, Budget, Field, cut, listed, refusal
+from engine.inspection.formats.reading import MAX_SERVICES, Budget, Field, cut, join_names, refusal
 from engine.inspection.formats.yaml_stream import Document, Replacing
 
 Service = dict[str, Any]
@@ -40,7 +40,8 @@ class Scope:
     def fill(self, text: Field) -> Filled:
         return self.variables.fill(text.text, text.path)
 
-    def entering(self, place: object, at: Field) -> "Scope":
+    def enter(self, place: object, at: Field) -> "Scope":
+        """Returns the scope within an included file or extended service. Raises BadInput for a cycle or too many levels."""
         if place in self.chain:
             raise at.refusal("Circular reference. Remove it.")
         if len(self.chain) >= MAX_CHAIN:
@@ -67,18 +68,18 @@ class Scope:
 
 
 def services(documents: Sequence[Document], scope: Scope) -> dict[str, Service]:
-    """The services of all profiles. Each document overrides those before it. Raises BadInput."""
+    """Merges the documents into the services of all profiles. Each document overrides those before it. Raises BadInput."""
     model: dict[str, Service] = {}
     for document in documents:
         for key, line in document.twice:
             raise refusal(f"The key `{key}` is written twice. Remove one.", document.file, line)
         try:
-            own = _own(Field(document.value), scope)
-            for entry in _untagged(Field(document.value)["include"]).entries():
-                model = _overridden(model, _included(entry, scope), scope)
+            own = _own_services(Field(document.value), scope)
+            for entry in _without_tag(Field(document.value)["include"]).entries():
+                model = _apply_override(model, _included_services(entry, scope), scope)
         except BadInput as error:
-            raise _in_file(error, document.file) from None
-        model = _overridden(model, own, scope)
+            raise _add_file_to_error(error, document.file) from None
+        model = _apply_override(model, own, scope)
     return model
 
 
@@ -88,11 +89,11 @@ def jobs(model: Mapping[str, Service]) -> set[str]:
     return {name.text for name, condition in waits if condition == _COMPLETED}
 
 
-def _overridden(model: dict[str, Service], over: Any, scope: Scope) -> dict[str, Service]:
+def _apply_override(model: dict[str, Service], over: Any, scope: Scope) -> dict[str, Service]:
     if isinstance(over, Replacing):
         model, over = {}, over.value
     for name, service in over.items():
-        if (merged := _plain(_merged(model.get(name), service))) is None:
+        if (merged := _strip_tags(_merge(model.get(name), service))) is None:
             model.pop(name, None)
         else:
             model[name] = merged
@@ -101,26 +102,28 @@ def _overridden(model: dict[str, Service], over: Any, scope: Scope) -> dict[str,
     return model
 
 
-def _in_file(error: BadInput, file: str) -> BadInput:
+def _add_file_to_error(error: BadInput, file: str) -> BadInput:
     (problem,) = error.problems
     named = problem.line or not problem.where.startswith(("services", "include"))
     return error if named or not file else refusal(problem.message, f"{file}, {problem.where}")
 
 
-def _own(root: Field, scope: Scope) -> Any:
-    written = _untagged(root["services"])
+def _own_services(root: Field, scope: Scope) -> Any:
+    written = _without_tag(root["services"])
     Budget(MAX_SERVICES, "services").spend(len(written.names()))
     own = {}
     for name in written.names():
         if not SERVICE_NAME.fullmatch(name):
             raise written[name].refusal("Invalid service name. Use letters, digits, `.`, `_` and `-`.")
         removed = written[name].value == Replacing(None)
-        own[name] = _like(written[name], None if removed else _extended(name, written, scope, name))
-    return _like(root["services"], own)
+        own[name] = _with_same_tag(
+            written[name], None if removed else _resolve_extends(name, written, scope, name)
+        )
+    return _with_same_tag(root["services"], own)
 
 
-def _included(entry: Field, scope: Scope) -> dict[str, Service]:
-    """An included file is a project of its own, with its own folder and `.env`."""
+def _included_services(entry: Field, scope: Scope) -> dict[str, Service]:
+    """Returns the services of an `include` entry, which is a project of its own with its own folder and `.env`."""
     if not isinstance(entry.value, dict):
         entry = Field({"path": entry.text}, entry.path)
     files = [file for name in _one_or_more(entry["path"]) if (file := scope.file(name, "include"))]
@@ -132,7 +135,7 @@ def _included(entry: Field, scope: Scope) -> dict[str, Service]:
     named = [scope.file(name, "include") for name in _one_or_more(entry["env_file"])]
     settings = [file for file in named or [folder / ".env"] if file and os.path.isfile(file)]
     inner = replace(
-        scope.entering(files[0], entry),
+        scope.enter(files[0], entry),
         variables=scope.variables.with_files(settings),
         folder=folder,
         _env_files={},
@@ -140,56 +143,58 @@ def _included(entry: Field, scope: Scope) -> dict[str, Service]:
     return services([document for file in files for document in scope.documents(file)], inner)
 
 
-def _extended(name: str, written: Field, scope: Scope, subject: str) -> Service:
-    """The service on top of the one that it extends."""
-    service = _untagged(written[name])
-    own, extends = _service(service, scope, subject), _untagged(service["extends"])
+def _resolve_extends(name: str, written: Field, scope: Scope, subject: str) -> Service:
+    """Returns the service, merged over the one that it extends."""
+    service = _without_tag(written[name])
+    own, extends = _read_service(service, scope, subject), _without_tag(service["extends"])
     if extends.value is None:
         return own
     if not isinstance(extends.value, dict):
         extends = Field({"service": extends.text}, extends.path)
     base = scope.fill(extends["service"])
-    scope = scope.entering((id(written.value), name), extends)
+    scope = scope.enter((id(written.value), name), extends)
     if extends["file"].text:
         if not (file := scope.file(extends["file"], subject)):
             return own
         scope = replace(scope, folder=file.parent)
-        parts = [_untagged(Field(document.value)["services"]) for document in scope.documents(file)]
+        parts = [_without_tag(Field(document.value)["services"]) for document in scope.documents(file)]
         written = next((part for part in reversed(parts) if base.text in part.names()), Field({}))
     if base.text not in written.names():
-        cause = f"{listed(list(base.unset))} not set" if base.unset else "no such service"
+        cause = f"{join_names(list(base.unset))} not set" if base.unset else "no such service"
         scope.variables.reading.note(subject, f"`extends: {cut(base.written)}` skipped: {cause}.")
         return own
-    merged: Service = _merged(_plain(_extended(base.text, written, scope, subject)), own)
+    merged: Service = _merge(_strip_tags(_resolve_extends(base.text, written, scope, subject)), own)
     return merged
 
 
-def _service(written: Field, scope: Scope, subject: str) -> Service:
+def _read_service(written: Field, scope: Scope, subject: str) -> Service:
     service: Service = {}
     for key in (*TEXTS, *LISTS, "hostname", "command", "environment", "env_file", "networks", "deploy"):
-        value = _untagged(written[key])
+        value = _without_tag(written[key])
         if value.value is None:
-            service[key] = _like(written[key], None)
+            service[key] = _with_same_tag(written[key], None)
         elif key in (*TEXTS, "hostname"):
-            service[key] = _like(written[key], scope.fill(value))
+            service[key] = _with_same_tag(written[key], scope.fill(value))
         elif key in LISTS:
-            service[key] = _like(written[key], _entries(key, value, scope))
+            service[key] = _with_same_tag(written[key], _entries(key, value, scope))
         elif key == "command":  # only a hint at the kind of service, so its variables stay
             words = [word.value for word in _one_or_more(value) if isinstance(word.value, str)]
             scope.variables.reading.values.spend(len(words))
-            service[key] = _like(
+            service[key] = _with_same_tag(
                 written[key], Filled(" ".join(word[:MAX_COMMAND] for word in words)[:MAX_COMMAND])
             )
         elif key == "environment":
-            service[key] = _like(written[key], _environment(value, scope))
+            service[key] = _with_same_tag(written[key], _environment(value, scope))
         elif key == "env_file":
-            service[key] = _like(written[key], _env_files(value, scope, subject))
+            service[key] = _with_same_tag(written[key], _env_files(value, scope, subject))
         elif key == "networks":
-            service[key] = _like(written[key], _networks(value, scope))
+            service[key] = _with_same_tag(written[key], _networks(value, scope))
         else:
-            replicas = _untagged(value["replicas"])
+            replicas = _without_tag(value["replicas"])
             filled = scope.fill(replicas) if replicas.text else None
-            service[key] = _like(written[key], {"replicas": _like(value["replicas"], filled)})
+            service[key] = _with_same_tag(
+                written[key], {"replicas": _with_same_tag(value["replicas"], filled)}
+            )
     return service
 
 
@@ -198,24 +203,26 @@ def _entries(key: str, written: Field, scope: Scope) -> dict[Filled, Any]:
     if key == "depends_on" and isinstance(written.value, dict):
         values.spend(len(written.value))
         return {Filled(name, (), name): _condition(written[name], scope) for name in written.value}
-    entries = [entry for entry in map(_untagged, written.entries()) if entry.value is not None]
+    entries = [entry for entry in map(_without_tag, written.entries()) if entry.value is not None]
     values.spend(len(entries))
-    return {scope.fill(_short(entry) if key == "ports" else entry): True for entry in entries}
+    return {scope.fill(_to_short_port_syntax(entry) if key == "ports" else entry): True for entry in entries}
 
 
 def _condition(wait: Field, scope: Scope) -> Any:
     if wait.value == Replacing(None):
         return wait.value
-    how = _untagged(wait)
-    is_job = isinstance(how.value, dict) and scope.fill(_untagged(how["condition"])).text == _COMPLETED
+    how = _without_tag(wait)
+    is_job = isinstance(how.value, dict) and scope.fill(_without_tag(how["condition"])).text == _COMPLETED
     return _COMPLETED if is_job else True
 
 
 def _env_files(written: Field, scope: Scope, subject: str) -> dict[str, Filled]:
-    """The variables of all files. A file that can't be read costs only its dependencies, so it is noted."""
+    """Returns the variables of a service's `env_file` entries. An unreadable file only hides dependencies, so it gets a
+    note.
+    """
     reading = scope.variables.reading
     found: dict[str, str] = {}
-    for entry in map(_untagged, _one_or_more(written)):
+    for entry in map(_without_tag, _one_or_more(written)):
         entry = entry if isinstance(entry.value, dict) else Field({"path": entry.text}, entry.path)
         is_optional = scope.fill(entry["required"]).text.lower() == "false"
         if not (file := scope.file(entry["path"], subject, is_optional=is_optional)):
@@ -237,20 +244,24 @@ def _networks(written: Field, scope: Scope) -> dict[str, Any]:
         return {name.text: {} for name in _entries("networks", written, scope)}
     networks = {}
     for name in written.names():
-        network = _untagged(written[name])
-        hosts = _entries("aliases", _untagged(network["aliases"]), scope)
-        hosts[scope.fill(_untagged(network["ipv4_address"]))] = True
+        network = _without_tag(written[name])
+        hosts = _entries("aliases", _without_tag(network["aliases"]), scope)
+        hosts[scope.fill(_without_tag(network["ipv4_address"]))] = True
         scope.variables.reading.values.spend()
-        networks[name] = _like(written[name], None if written[name].value == Replacing(None) else hosts)
+        networks[name] = _with_same_tag(
+            written[name], None if written[name].value == Replacing(None) else hosts
+        )
     return networks
 
 
 def _environment(written: Field, scope: Scope) -> dict[str, Any]:
-    """Of a mapping, or of a list of `NAME=value`. A name alone takes the value of that variable."""
+    """Reads a service's variables from a mapping or a list of `NAME=value`. A name alone takes the value of that
+    variable.
+    """
     if isinstance(written.value, dict):
         values = {name: written[name] for name in written.names()}
     else:
-        entries = [(entry.path, *_untagged(entry).text.partition("=")) for entry in written.entries()]
+        entries = [(entry.path, *_without_tag(entry).text.partition("=")) for entry in written.entries()]
         values = {name: Field(text if sign else None, path) for path, name, sign, text in entries}
     scope.variables.reading.values.spend(len(values))
     environment = {}
@@ -258,11 +269,11 @@ def _environment(written: Field, scope: Scope) -> dict[str, Any]:
         if value.value is None:
             environment[name] = Filled(scope.variables.values.get(name, ""))
         else:
-            environment[name] = _like(value, scope.fill(_untagged(value)))
+            environment[name] = _with_same_tag(value, scope.fill(_without_tag(value)))
     return environment
 
 
-def _short(port: Field) -> Field:
+def _to_short_port_syntax(port: Field) -> Field:
     """The short syntax for a port in the long one."""
     if not isinstance(port.value, dict):
         return port
@@ -277,26 +288,26 @@ def _one_or_more(written: Field) -> list[Field]:
     return [written] if isinstance(written.value, str) else written.entries()
 
 
-def _untagged(written: Field) -> Field:
+def _without_tag(written: Field) -> Field:
     return Field(written.value.value, written.path) if isinstance(written.value, Replacing) else written
 
 
-def _like(written: Field, value: Any) -> Any:
-    """The value, with the tag of what it was made from."""
+def _with_same_tag(written: Field, value: Any) -> Any:
+    """Returns `value`, marked as replacing earlier files if `written` has such a tag."""
     return Replacing(value) if isinstance(written.value, Replacing) else value
 
 
-def _merged(base: Any, over: Any) -> Any:
-    """`base` has no tags. Those of `over` stay, since they also count against earlier files."""
+def _merge(base: Any, over: Any) -> Any:
+    """Merges `over` into `base`, which has no tags. The tags of `over` stay, since they also count against earlier files."""
     if isinstance(base, dict) and isinstance(over, dict):
-        return base | {key: _merged(base.get(key), value) for key, value in over.items()}
+        return base | {key: _merge(base.get(key), value) for key, value in over.items()}
     return base if over is None else over
 
 
-def _plain(value: Any) -> Any:
-    """Without tags, and without what was reset."""
+def _strip_tags(value: Any) -> Any:
+    """Returns the value without its tags, and without the keys that were reset."""
     if isinstance(value, Replacing):
-        return _plain(value.value)
+        return _strip_tags(value.value)
     if isinstance(value, dict):
-        return {key: plain for key, inner in value.items() if (plain := _plain(inner)) is not None}
+        return {key: plain for key, inner in value.items() if (plain := _strip_tags(inner)) is not None}
     return value

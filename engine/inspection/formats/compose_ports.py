@@ -10,7 +10,7 @@ PROTOCOLS = ("tcp", "udp", "sctp")
 
 @dataclass(frozen=True)
 class Ports:
-    """`published` are ports of the host, and `target` those of the container."""
+    """An entry of `ports`. `published` are the ports of the host, and `target` those of the container."""
 
     host: str
     published: range
@@ -19,14 +19,14 @@ class Ports:
 
     @classmethod
     def parse(cls, text: str) -> "Ports":
-        """Raises ValueError."""
+        """Parses `[[HOST:]PUBLISHED:]TARGET[/PROTOCOL]`. Raises ValueError."""
         host, published, rest = ["", "", *text.rsplit(":", 2)][-3:]
         target, _, protocol = rest.partition("/")
         host = host.removeprefix("[").removesuffix("]")
         ports = cls(
             str(ip_address(host)) if host else "",
-            _range(published) if published not in ("", "0") else range(0),
-            _range(target),
+            _parse_range(published) if published not in ("", "0") else range(0),
+            _parse_range(target),
             protocol.lower() or "tcp",
         )
         uneven = ports.published and len(ports.target) not in (1, len(ports.published))
@@ -36,7 +36,7 @@ class Ports:
 
     @property
     def fixed(self) -> bool:
-        """False where Docker chooses the port of the host when the container starts."""
+        """Returns whether the host's port is known, and not chosen by Docker when the container starts."""
         return len(self.published) == len(self.target)
 
     @property
@@ -49,7 +49,7 @@ class Ports:
         return f"{ports[0]}-{ports[-1]}" if len(ports) > 1 else str(ports[0])
 
 
-def _range(text: str) -> range:
+def _parse_range(text: str) -> range:
     start, dash, end = text.partition("-")
     first, last = number(start, 65535), number(end if dash else start, 65535)
     if not first or not last or last < first:

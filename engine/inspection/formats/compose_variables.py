@@ -35,7 +35,7 @@ class Variables:
     reading: Reading
 
     def fill(self, text: str, where: str) -> Filled:
-        """Raises BadInput."""
+        """Replaces the variables in a text, as Compose does. Raises BadInput for an invalid one."""
         unset: list[str] = []
         self.reading.values.spend(len(text) // 100)
         try:
@@ -58,7 +58,7 @@ class Variables:
                 raise ValueError
             other = ""
             if operator != "}":
-                end = _closing(text, position)
+                end = _find_closing_brace(text, position)
                 other, position = text[position:end], end + 1
                 self.reading.values.spend(len(other) // 10)
             value = self.values.get(name)
@@ -97,7 +97,7 @@ class Variables:
         return own
 
 
-def _closing(text: str, position: int) -> int:
+def _find_closing_brace(text: str, position: int) -> int:
     """Where the brace closes that is open at `position`. As in Compose, the last one does if none balances it."""
     depth = 1
     for brace in BRACE.finditer(text, position):

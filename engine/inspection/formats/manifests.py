@@ -13,11 +13,11 @@ from engine.inspection import workers
 from engine.inspection.configuration.logins import logins
 from engine.inspection.configuration.programs import image_name, kind_at, kind_of
 from engine.inspection.endpoint import Endpoint
-from engine.inspection.formats.reading import MAX_SERVICES, Budget, Field, Reading, cut, listed, number
+from engine.inspection.formats.reading import MAX_SERVICES, Budget, Field, Reading, cut, join_names, number
 from engine.inspection.formats.yaml_stream import Document
 from engine.inspection.ports import traffic
 from engine.inspection.workloads import variables
-from engine.inspection.workloads.links import Member, linked
+from engine.inspection.workloads.links import Member, link_endpoints
 from engine.inspection.workloads.services import Names, Service
 from engine.inspection.workloads.variables import Reader, Reference
 from engine.target import MAX_NODES
@@ -39,6 +39,7 @@ class Named:
     item: Field = field(default_factory=lambda: Field(None, ""))  # the whole object
 
     def beside(self, other: "Named") -> bool:
+        """Returns whether both objects may be in the same namespace."""
         return self.namespace == other.namespace or not (self.namespace and other.namespace)
 
 
@@ -59,13 +60,16 @@ def is_manifest(document: Document) -> bool:
 
 
 def endpoints(documents: Iterable[Document], reading: Reading) -> list[Endpoint]:
-    """A node for each pod. Raises BadInput."""
+    """Returns an endpoint for each pod of the manifests' Deployments and StatefulSets. Raises BadInput."""
     objects = _objects(documents, reading)
     services = [found for found in objects if found.kind == "Service"]
     workloads = [found for found in objects if found.kind in WORKLOADS]
     Budget(MAX_SERVICES, "services").spend(max(len(workloads), len(services)))
     selectors = [(service, _labels(service.spec["selector"]).items()) for service in services]
-    names, reader = Names(Service.read(service.item) for service in services), _reader(objects, reading)
+    names, reader = (
+        Names(Service.read(service.item) for service in services),
+        _make_variable_reader(objects, reading),
+    )
     members: list[Member] = []
     used: set[int] = set()
     for workload in workloads:
@@ -79,12 +83,12 @@ def endpoints(documents: Iterable[Document], reading: Reading) -> list[Endpoint]
     aliases = {service.name for service in names.services if service.external_name}
     if idle := [one.name for one in services if id(one) not in used and one.name not in aliases]:
         reading.note(
-            "Services", f"{listed(idle)} skipped: no Deployment or StatefulSet here matches the selector."
+            "Services", f"{join_names(idle)} skipped: no Deployment or StatefulSet here matches the selector."
         )
-    return linked(members, names, by_name=True)
+    return link_endpoints(members, names, by_name=True)
 
 
-def _reader(objects: list[Named], reading: Reading) -> Reader:
+def _make_variable_reader(objects: list[Named], reading: Reading) -> Reader:
     data = {
         (found.kind, found.name, found.namespace): variables.data_of(found.kind, found.item)
         for found in objects
@@ -113,7 +117,7 @@ def _objects(documents: Iterable[Document], reading: Reading) -> list[Named]:
                 continue
             metadata = Field(item, cut(kind))["metadata"]
             name = metadata["name"].text
-            if kind not in ("Service", *WORKLOADS, *(DATA if name else ())) or "." in _group(item):
+            if kind not in ("Service", *WORKLOADS, *(DATA if name else ())) or "." in _api_group(item):
                 others.setdefault(kind, []).append(name or "one without a name")
                 continue
             namespace = metadata["namespace"].text
@@ -148,8 +152,8 @@ def _items(value: Any) -> Iterator[Any]:
             yield value
 
 
-def _group(item: dict[str, Any]) -> str:
-    """Custom resources, such as Knative's Service, have a dot in their API group."""
+def _api_group(item: dict[str, Any]) -> str:
+    """Returns the object's API group, which has a dot for a custom resource such as Knative's Service."""
     version = item.get("apiVersion")
     return version.rpartition("/")[0] if isinstance(version, str) else ""
 
@@ -158,9 +162,9 @@ def _note_others(others: dict[str, list[str]], reading: Reading) -> None:
     running = ("DaemonSet", "ReplicaSet", "ReplicationController", "Pod", "Job", "CronJob", "Rollout")
     for kind in (*running, "DeploymentConfig", "Service"):
         if names := others.pop(kind, None):
-            reading.note(kind, f"{listed(names)} skipped: only Deployments and StatefulSets are listed.")
+            reading.note(kind, f"{join_names(names)} skipped: only Deployments and StatefulSets are listed.")
     if counts := Counter({kind: len(names) for kind, names in others.items()}).most_common():
-        reading.note("Other kinds", f"Skipped {listed([f'{count:,} {kind}' for kind, count in counts])}.")
+        reading.note("Other kinds", f"Skipped {join_names([f'{count:,} {kind}' for kind, count in counts])}.")
 
 
 def _labels(labels: Field) -> dict[str, str]:
@@ -170,7 +174,7 @@ def _labels(labels: Field) -> dict[str, str]:
 def _member(
     workload: Named, fronts: list[Named], reading: Reading, reader: Reader, names: Names
 ) -> Iterator[Member]:
-    """Nothing for a workload without pods."""
+    """Yields the workload with an endpoint for each of its pods, or nothing if it has no pods."""
     name, kind = workload.name, WORKLOADS[workload.kind]
     served = workload.spec["template"]["spec"]["containers"].entries()
     replicas = number(workload.spec["replicas"].text or "1")
@@ -192,10 +196,13 @@ def _member(
         reading.note(name, "No address: no Service here selects its pods.")
     namespace = workload.namespace or (way and way.service.namespace) or "default"
     container = way.container if way else served[0]
-    own = [port for port, _ in _declared(container)] or [0]
+    own = [port for port, _ in _declared_ports(container)] or [0]
     inside = way.inside if way else own[0]
     image = printable(cut(image_name(container["image"].text)))
-    own_containers = [served[0], *(one for one in served[1:] if not containers.is_injected(one["name"].text))]
+    own_containers = [
+        served[0],
+        *(one for one in served[1:] if not containers.is_injected_sidecar(one["name"].text)),
+    ]
     links = names.links(workload.namespace)
     settings = [reader.settings(one, workload.namespace, links) for one in own_containers]
     selector: Json = {"workload": f"{kind}/{name}", "namespace": namespace}
@@ -224,17 +231,18 @@ def _member(
     yield Member(workload.namespace, labels, pods, {inside: container}, settings)
 
 
-def _declared(container: Field) -> Iterator[tuple[int, str]]:
-    """Its TCP ports with their names."""
+def _declared_ports(container: Field) -> Iterator[tuple[int, str]]:
+    """Yields the number and the name of each TCP port that the container declares."""
     for port in container["ports"].entries():
         if port["protocol"].text in ("", "TCP") and (found := number(port["containerPort"].text, 65535)):
             yield found, port["name"].text
 
 
 def _ways(workload: Named, served: list[Field], fronts: list[Named], reading: Reading) -> Iterator[Way]:
+    """Yields each TCP port of the workload's Services, with the container port that it leads to and its rank."""
     declared: dict[str, tuple[int, str, Field]] = {}  # by number and by name
     for container in reversed(served):
-        for inside, label in _declared(container):
+        for inside, label in _declared_ports(container):
             declared[str(inside)] = declared[label] = inside, label, container
     for service in fronts:
         ports = service.spec["ports"].entries()

@@ -57,6 +57,7 @@ class Reading:
         return {subject: sentences(list(notes)) for subject, notes in self._notes.items()}
 
     def text(self, file: Path) -> str:
+        """Reads a file as text, and counts it against the limits. Raises BadInput."""
         self.files.spend()
         try:
             with file.open("rb") as opened:
@@ -78,20 +79,20 @@ class Field:
     path: str = ""
 
     def __getitem__(self, key: str) -> "Field":
-        return Field(self._as(dict).get(key), f"{self.path}.{cut(key)}".removeprefix("."))
+        return Field(self._as_type(dict).get(key), f"{self.path}.{cut(key)}".removeprefix("."))
 
     def names(self) -> list[str]:
-        return list(self._as(dict))
+        return list(self._as_type(dict))
 
     def entries(self) -> list["Field"]:
-        return [Field(value, f"{self.path}.{index}") for index, value in enumerate(self._as(list))]
+        return [Field(value, f"{self.path}.{index}") for index, value in enumerate(self._as_type(list))]
 
     @property
     def text(self) -> str:
-        text: str = self._as(str)
+        text: str = self._as_type(str)
         return text
 
-    def _as(self, kind: type) -> Any:
+    def _as_type(self, kind: type) -> Any:
         if self.value is not None and not isinstance(self.value, kind):
             raise self.refusal(f"Expected {shape(kind())}, found {shape(self.value)}.")
         return self.value or kind()
@@ -101,7 +102,7 @@ class Field:
 
 
 def number(text: str, most: int = 999_999_999) -> int | None:
-    """None unless the text is a whole number from 0 to `most`."""
+    """Parses a whole number from 0 to `most`, or returns None for any other text."""
     return int(text) if len(text) < 10 and text.isascii() and text.isdecimal() and int(text) <= most else None
 
 
@@ -114,6 +115,6 @@ def sentences(notes: list[str]) -> str:
     return " ".join([*notes[:MAX_LISTED], *more])
 
 
-def listed(names: list[str]) -> str:
-    """`a, b and c`; of many, the first ones and how many more there are."""
+def join_names(names: list[str]) -> str:
+    """Joins names as `a, b and c`. Of many, it gives the first ones and how many more there are."""
     return join([cut(name) for name in names], most=MAX_LISTED)

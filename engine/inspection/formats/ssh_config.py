@@ -28,7 +28,7 @@ NOT_RUN = "`Match exec` not run"
 
 @dataclass(frozen=True)
 class Host:
-    """`doubt` says why the address may not be the one that ssh connects to."""
+    """A host of the ssh configuration. `doubt` says why ssh may connect to another address."""
 
     name: str
     address: str
@@ -65,7 +65,7 @@ class _Addresses(ssh_config.Copies):
     def line(self, key: str, value: str, base: Path, depth: int) -> str:
         if not KEPT.fullmatch(key):
             return ""
-        plain = ssh_config.words(value)
+        plain = ssh_config.unquoted_words(value)
         if key == "host":
             self.names |= dict.fromkeys(word for word in plain if word and not set(word) & set("*?!"))
         if key in ("host", "match"):
@@ -78,7 +78,9 @@ class _Addresses(ssh_config.Copies):
 
     def host(self, name: str, config: Path) -> Host:
         try:
-            address = _by_ssh(self.ssh, name, config) if self.ssh else _by_asyncssh(name, config)
+            address = (
+                _address_by_ssh(self.ssh, name, config) if self.ssh else _address_by_asyncssh(name, config)
+            )
         except subprocess.TimeoutExpired:
             return Host(name, name, "Can't resolve the address: no answer from ssh")
         except (OSError, ValueError, IndexError) as error:  # asyncssh's answer to an empty word is the last
@@ -86,7 +88,7 @@ class _Addresses(ssh_config.Copies):
         return Host(name, address, self.doubt)
 
 
-def _by_ssh(ssh: str, name: str, config: Path) -> str:
+def _address_by_ssh(ssh: str, name: str, config: Path) -> str:
     done = subprocess.run(
         [ssh, "-G", "-F", config, "--", name.encode()],
         stdin=subprocess.DEVNULL,
@@ -103,8 +105,8 @@ def _by_ssh(ssh: str, name: str, config: Path) -> str:
     raise ValueError(", ".join(causes[:2]) or "ssh failed")
 
 
-def _by_asyncssh(name: str, config: Path) -> str:
-    options = ssh_place.library().SSHClientConnectionOptions(
+def _address_by_asyncssh(name: str, config: Path) -> str:
+    options = ssh_place.import_asyncssh().SSHClientConnectionOptions(
         host=name, config=[config], known_hosts=None, client_keys=None, agent_path=None
     )
     return str(options.host).lower()

@@ -28,7 +28,7 @@ class Replacing:
 
 @dataclass
 class Document:
-    """`twice` has the keys that a mapping repeats, with their lines. The last value is kept."""
+    """A parsed YAML document. `twice` has the keys that a mapping repeats, with their lines. The last value is kept."""
 
     value: Any = None
     file: str = ""
@@ -36,13 +36,13 @@ class Document:
 
 
 def documents(text: str, reading: Reading, file: str = "") -> list[Document]:
-    """The documents that are not empty. Raises BadInput."""
+    """Parses a YAML stream into its non-empty documents. Raises BadInput."""
     text = MARK.sub("", text)
     try:
         events = yaml.parse(text, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))
         return [document for document in _Builder(events, reading, file) if document.value is not None]
     except yaml.MarkedYAMLError as error:
-        if (document := _json(text, file)) is not None:
+        if (document := _parse_json(text, file)) is not None:
             return [document]
         line = error.problem_mark.line + 1 if error.problem_mark else None
         raise refusal(f"Invalid YAML: {error.problem}.", file, line) from None
@@ -50,8 +50,8 @@ def documents(text: str, reading: Reading, file: str = "") -> list[Document]:
         raise refusal("Invalid YAML: the text has control characters. Remove them.", file) from None
 
 
-def _json(text: str, file: str) -> Document | None:
-    """libyaml refuses some JSON, such as an emoji written as two escapes."""
+def _parse_json(text: str, file: str) -> Document | None:
+    """Parses the text as JSON, or returns None. libyaml refuses some JSON, such as an emoji written as two escapes."""
     try:
         return Document(json.loads(text, parse_int=str, parse_float=str), file)
     except (ValueError, RecursionError):
@@ -71,9 +71,9 @@ class _Builder:
         for event in self.events:
             if isinstance(event, yaml.DocumentStartEvent):
                 self.twice = []
-                yield Document(self._value(next(self.events), 0), self.file, self.twice)
+                yield Document(self._build_value(next(self.events), 0), self.file, self.twice)
 
-    def _value(self, event: Any, depth: int) -> Any:
+    def _build_value(self, event: Any, depth: int) -> Any:
         self.reading.values.spend()
         if isinstance(event, yaml.AliasEvent):
             if event.anchor not in self.anchors:  # not quoted: it may be a password
@@ -88,9 +88,9 @@ class _Builder:
         elif depth >= MAX_DEPTH:
             raise self._refusal(f"lists and mappings are nested more than {MAX_DEPTH} deep", event)
         elif isinstance(event, yaml.SequenceStartEvent):
-            value = [self._value(inner, depth + 1) for inner in self._inner()]
+            value = [self._build_value(inner, depth + 1) for inner in self._inner_events()]
         else:
-            value = self._mapping(depth + 1)
+            value = self._build_mapping(depth + 1)
         if event.tag in ("!reset", "!override"):
             value = Replacing(value if event.tag == "!override" else None)
         if event.anchor:
@@ -98,16 +98,16 @@ class _Builder:
             self.anchors[event.anchor] = value, size
         return value
 
-    def _inner(self) -> Iterator[Any]:
+    def _inner_events(self) -> Iterator[Any]:
         while not isinstance(event := next(self.events), yaml.CollectionEndEvent):
             yield event
         self.end = event.end_mark.index
 
-    def _mapping(self, depth: int) -> dict[str, Any]:
+    def _build_mapping(self, depth: int) -> dict[str, Any]:
         own: dict[str, Any] = {}
         merged: dict[str, Any] = {}
-        for event in self._inner():
-            key, value = self._value(event, depth), self._value(next(self.events), depth)
+        for event in self._inner_events():
+            key, value = self._build_value(event, depth), self._build_value(next(self.events), depth)
             if isinstance(key, dict | list | Replacing):
                 raise self._refusal("a key is not a string. If this is a template, render it first", event)
             if key == MERGE and not getattr(event, "style", ""):

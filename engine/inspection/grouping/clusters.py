@@ -13,26 +13,29 @@ Ports = Sequence[tuple[Endpoint, Spoken]]
 
 
 def services_of(nodes: Mapping[Member, Ports]) -> dict[Member, str]:
-    """The same text for the nodes of one service. Each node has its ports, the main one first."""
-    told = {member: cluster for member, ports in nodes.items() if (cluster := _cluster(*ports[0]))}
+    """Returns a key for each node, which is the same for the nodes of one service. Each node comes with its ports, the
+    main one first.
+    """
+    told = {member: cluster for member, ports in nodes.items() if (cluster := _cluster_key(*ports[0]))}
     in_group: dict[str, set[str]] = {}
     for (group, _), cluster in told.items():
         in_group.setdefault(group, set()).add(cluster)
-    services, guessed = {}, _guessed(nodes)
+    services, guessed = {}, _guess_groups(nodes)
     for member, ports in nodes.items():
         alike = in_group.get(member[0], set())
         is_silent = len(alike) == 1 and not ports[0][1].well  # such as a member that is starting
         services[member] = told.get(member) or (min(alike) if is_silent else guessed[member])
     clusters = set(told.values())
-    for pair in (*_connected(nodes), *_replicating(nodes), *_naming(nodes)):
+    for pair in (*_connected_pairs(nodes), *_replication_pairs(nodes), *_pairs_naming_each_other(nodes)):
         kept, merged = sorted((services[member] for member in pair), key=lambda name: name not in clusters)
         if merged not in clusters:
             services = {member: kept if name == merged else name for member, name in services.items()}
     return services
 
 
-def _guessed(nodes: Mapping[Member, Ports]) -> dict[Member, str]:
-    """The group of each node. Stores that only look alike hold different data, so they must also be connected.
+def _guess_groups(nodes: Mapping[Member, Ports]) -> dict[Member, str]:
+    """Returns a guessed group for each node. Stores that only look alike hold different data, so they must also be
+    connected.
 
     Two are connected if one calls the other, or both call a third. Replicas of one compose service stay together.
     """
@@ -44,38 +47,44 @@ def _guessed(nodes: Mapping[Member, Ports]) -> dict[Member, str]:
         if endpoint.sockets is None or not _is_store(endpoint, spoken):
             continue
         groups[member] = " ".join(member)
-        addresses = filter(None, (*_telling(endpoint.sockets, spoken.kind), endpoint.alias))
+        addresses = filter(None, (*_without_helper_ports(endpoint.sockets, spoken.kind), endpoint.alias))
         joined = {groups[first_at.setdefault((member[0], address), member)] for address in addresses}
         groups = {other: groups[member] if name in joined else name for other, name in groups.items()}
     return groups
 
 
-def _telling(sockets: frozenset[str], kind: str) -> list[str]:
-    """Unrelated nodes may share a helper, such as a port mapper. `_connected` covers these ports of a meshed kind."""
-    facts = kinds.of(kind)
+def _without_helper_ports(sockets: frozenset[str], kind: str) -> list[str]:
+    """Drops the addresses of helpers that unrelated nodes may share, such as a port mapper. A later step covers these
+    ports of a meshed kind.
+    """
+    facts = kinds.facts_of(kind)
     shared = tuple(f":{port}" for port in facts.auxiliary_ports.get("", ()) if facts.meshed)
     return [address for address in sockets if not address.endswith(shared)]
 
 
 def _is_store(endpoint: Endpoint, spoken: Spoken) -> bool:
-    facts = kinds.of(spoken.kind)
+    facts = kinds.facts_of(spoken.kind)
     if endpoint.balances or endpoint.program in facts.poolers:
         return False
     return probes.REGISTRY.get(probes.usual_for(spoken.kind)).leads
 
 
 def _software(endpoint: Endpoint, spoken: Spoken) -> str:
-    """A proxy answers as the servers behind it do, and is connected to them, but runs another program."""
+    """Returns a port's kind and program, or "" for a balancer. A proxy answers like the servers behind it, but runs
+    another program.
+    """
     return "" if endpoint.balances else f"{spoken.kind} {endpoint.program}"
 
 
-def _cluster(endpoint: Endpoint, spoken: Spoken) -> str:
-    """The clusters of two compose projects often have the same stock name."""
+def _cluster_key(endpoint: Endpoint, spoken: Spoken) -> str:
+    """Returns a key for the cluster that the node reports, or "". It has the project, since two compose projects often
+    use the same stock name.
+    """
     software = _software(endpoint, spoken)
     return f"{software} in {endpoint.project}/{spoken.cluster}" if software and spoken.cluster else ""
 
 
-def _replicating(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
+def _replication_pairs(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
     """Each primary with a replica of it. Pods stay with their workload, since a selector finds only one."""
     members = {ports[0][0].key: member for member, ports in nodes.items()}
     stores = [
@@ -84,7 +93,7 @@ def _replicating(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
     return [(members[source.key], members[replica.key]) for replica, source in replication.pairs(stores)]
 
 
-def _naming(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
+def _pairs_naming_each_other(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
     """The pairs that report the same cluster, and in which one names the other. Pods stay with their workload."""
     told = [
         (member, endpoint, spoken.membership)
@@ -99,12 +108,12 @@ def _naming(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
     ]
 
 
-def _connected(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
+def _connected_pairs(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
     """The pairs of a meshed kind in which one node calls any port of the other."""
     software = {
         member: name
         for member, ports in nodes.items()
-        if kinds.of(ports[0][1].kind).meshed and (name := _software(*ports[0]))
+        if kinds.facts_of(ports[0][1].kind).meshed and (name := _software(*ports[0]))
     }
     owners = {
         (name, address): member

@@ -12,9 +12,9 @@ UNFIT = ("http", "tcp")
 
 
 def entries(services: Mapping[str, Group]) -> dict[str, str]:
-    """By the name of a service, the address of the outermost port in front of it that takes writes."""
+    """Returns each service's entry address, by its name: the outermost port in front of it that takes writes."""
     fronts = {name: group[0] for name, group in services.items() if len(group) == 1 and _is_front(*group[0])}
-    found = {name: entry for name, group in services.items() if (entry := _of_kubernetes(group))}
+    found = {name: entry for name, group in services.items() if (entry := _kubernetes_entry(group))}
     for name in services.keys() - fronts.keys():
         chain = [name]
         while ahead := [f for f in fronts if f not in chain and leads_to(*fronts[f], services[chain[-1]])]:
@@ -24,8 +24,10 @@ def entries(services: Mapping[str, Group]) -> dict[str, str]:
     return found
 
 
-def _of_kubernetes(group: Group) -> str:
-    """Each pod has its best Service. Where they differ, as for a leader and its replicas, the rarest is the leader's."""
+def _kubernetes_entry(group: Group) -> str:
+    """Returns the address of the pods' Kubernetes Service, or "". If they have different ones, the rarest is the
+    leader's.
+    """
     offered = Counter(endpoint.entry for endpoint, _ in group if endpoint.entry)
     return min(offered, key=lambda entry: (offered[entry], entry), default="")
 
@@ -35,7 +37,7 @@ def _is_front(endpoint: Endpoint, spoken: Spoken) -> bool:
 
 
 def leads_to(front: Endpoint, spoken: Spoken, service: Group) -> bool:
-    """Without a configuration that could be read, what the balancer calls must do."""
+    """Returns whether a balancer leads to the service, by its configuration or else by the addresses that it calls."""
     called = front.route.servers if front.route and front.route.servers else front.calls
     return any(
         other.kind == spoken.kind and not called.isdisjoint(node.names(front)) for node, other in service

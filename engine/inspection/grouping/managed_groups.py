@@ -32,11 +32,16 @@ class Member:
 
 
 async def regroup(kind: str, ports: Sequence[Port]) -> list[Port]:
-    """The ports, with the servers of each cluster named after it, and each API as a further port of its server."""
+    """Asks the failover managers, and returns the ports with each server named after its cluster, and each API as a
+    further port of its server.
+    """
     servers = [endpoint for endpoint, spoken in ports if spoken.kind == kind and not endpoint.balances]
     known = [manager for manager in managers.of_kind(kind) if manager.label]
     asked = [
-        _member(manager, port) for manager in known for port in ports if _may_be_api(manager, *port, servers)
+        _identify_member(manager, port)
+        for manager in known
+        for port in ports
+        if _may_be_api(manager, *port, servers)
     ]
     members = {
         server.key: (server, member)
@@ -69,7 +74,9 @@ def _is_beside(one: Endpoint, other: Endpoint) -> bool:
 
 
 def _server_of(member: Member, servers: Sequence[Endpoint]) -> Endpoint | None:
-    """In a container it is beside the API. As a process, it has the port that the cluster knows."""
+    """Returns the server that a manager runs: the one in its container, or the process at the port that the cluster
+    knows.
+    """
     api = member.api[0]
     near = [s for s in servers if (s.noun == "pid" if api.noun == "pid" else _is_beside(s, api))]
     at_port = [server for server in near if server.own_port == member.port]
@@ -83,7 +90,7 @@ def _as_member(
     server: Endpoint, spoken: Spoken, member: Member, cluster: Sequence[tuple[Endpoint, Member]]
 ) -> Port:
     api, answer = member.api
-    connection: Json = {"manager": sorted({_url(*pair) for pair in cluster})}
+    connection: Json = {"manager": sorted({_api_url(*pair) for pair in cluster})}
     if answer.connection.get("verify") is False and not spoken.connection.get("tls"):
         connection["verify"] = False
     named = replace(
@@ -97,15 +104,15 @@ def _as_member(
     return named, replace(spoken, connection=spoken.connection | connection, cluster=cluster_name)
 
 
-def _url(server: Endpoint, member: Member) -> str:
-    """Without a host where it is that of a container, which may get another one."""
+def _api_url(server: Endpoint, member: Member) -> str:
+    """Returns the URL of a manager's API. It has no host if that is a container's own address, which may change."""
     api, answer = member.api
     follows = api.noun == "container" and api.address == f"{split_address(server.address)[0]}:{api.inside}"
     return f"{'https' if answer.connection.get('tls') else 'http'}://{f':{api.port}' if follows else api.address}"
 
 
-async def _member(manager: managers.Manager, api: Port) -> Member | None:
-    """Returns None unless this manager answers at the port."""
+async def _identify_member(manager: managers.Manager, api: Port) -> Member | None:
+    """Asks the port who it is, and returns None unless this manager answers there."""
     endpoint, connection = api[0], build(Connection, api[1].connection)
     url = f"{'https' if connection.tls else 'http'}://{endpoint.address}"
     with suppress(*ODD_ANSWER):

@@ -10,13 +10,16 @@ from engine.inspection.ports.offered_ports import Port, auxiliary_of
 GENERAL = ("tcp", "grpc", "http")  # any other kind has answered in the protocol of its clients
 
 
-def marked(own: Sequence[Port], everything: Sequence[Endpoint]) -> list[Port]:
+def mark_peer_ports(own: Sequence[Port], everything: Sequence[Endpoint]) -> list[Port]:
     """The ports of one node, with those for its peers marked as auxiliary."""
     node = own[0][0]
     if len(own) == 1 or node.balances:
         return list(own)
     if any(spoken.membership and spoken.membership.role for _, spoken in own):
-        return [_mark(port) if port[1].kind in GENERAL and not port[1].membership else port for port in own]
+        return [
+            _as_auxiliary(port) if port[1].kind in GENERAL and not port[1].membership else port
+            for port in own
+        ]
     peers = [e for e in everything if e.group == node.group and e.member != node.member]
     called = [port for port in own if _is_called(port[0], peers)]
     if not called and not any(_is_called(peer, [node]) for peer in peers):
@@ -34,7 +37,7 @@ def marked(own: Sequence[Port], everything: Sequence[Endpoint]) -> list[Port]:
             return False
         return port in called or spoken.kind == "tcp"  # in Raft, some nodes only open connections
 
-    return [_mark(port) if is_for_peers(port) else port for port in own]
+    return [_as_auxiliary(port) if is_for_peers(port) else port for port in own]
 
 
 def _is_called(port: Endpoint, callers: Sequence[Endpoint]) -> bool:
@@ -42,5 +45,5 @@ def _is_called(port: Endpoint, callers: Sequence[Endpoint]) -> bool:
     return any(not addresses.isdisjoint(caller.sockets or caller.calls) for caller in callers)
 
 
-def _mark(port: Port) -> Port:
+def _as_auxiliary(port: Port) -> Port:
     return port[0], replace(port[1], auxiliary=Auxiliary.YES)

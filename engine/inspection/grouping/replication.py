@@ -13,14 +13,16 @@ Port = tuple[Endpoint, Spoken]
 
 def replication_calls(kind: str, pids: Iterable[int]) -> list[str]:
     """The addresses to which the replicating processes among `pids` are connected."""
-    if not (pattern := kinds.of(kind).replicator):
+    if not (pattern := kinds.facts_of(kind).replicator):
         return []
     replicating = (pid for pid in pids if re.search(pattern, " ".join(listening.of_process(pid).words)))
     return [call for pid in replicating for call in callers.opened_by(pid)]
 
 
 def pairs(ports: Sequence[Port]) -> list[tuple[Endpoint, Endpoint]]:
-    """Each replica with its source. A proxy answers like the server behind it, so both must run the same program."""
+    """Returns each replica with its source. Both must run the same program, since a proxy answers like the server behind
+    it.
+    """
     return [
         (replica, source)
         for replica, spoken in ports

@@ -45,19 +45,19 @@ async def with_membership(endpoint: Endpoint, spoken: Spoken, *, any_software: b
     # The check of a Sentinel goes on to its primary, so the Sentinel may answer although the check has failed.
     if endpoint.balances or not (spoken.heard or spoken.connection.get("sentinel")):
         return endpoint, spoken
-    for software, reader in kinds.of(spoken.kind).membership.items():
+    for software, reader in kinds.facts_of(spoken.kind).membership.items():
         if any_software or software in endpoint.software:
             node = node_at(endpoint, spoken.kind, spoken.connection)
             try:
                 membership = await asyncio.wait_for(pkgutil.resolve_name(reader)(node), TIMEOUT)
-                return await _applied(endpoint, spoken, membership)
+                return await _apply_membership(endpoint, spoken, membership)
             except FAILURES as error:
                 why = ODD if isinstance(error, ODD_ANSWER) else str(error) or "no answer in time"
                 spoken = replace(spoken, problem=spoken.problem or why)
     return endpoint, spoken
 
 
-async def _applied(endpoint: Endpoint, spoken: Spoken, membership: Membership) -> Port:
+async def _apply_membership(endpoint: Endpoint, spoken: Spoken, membership: Membership) -> Port:
     if not all(isinstance(address, str) for address in (*membership.members, *membership.own_addresses)):
         raise TypeError("not an address")
     connection = spoken.connection | membership.connection

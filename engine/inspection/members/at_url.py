@@ -15,7 +15,7 @@ from engine.inspection.members.in_pods import Way, services_in
 from engine.inspection.members.local import Local
 from engine.inspection.members.search import services_at
 from engine.inspection.members.to_pods import Lookup
-from engine.inspection.ports.protocols import answered
+from engine.inspection.ports.protocols import run_in_thread
 from engine.inspection.sources.kubernetes import Kubernetes
 from engine.inspection.workloads.pod_ports import PodPorts
 from engine.parameters import dump
@@ -31,7 +31,7 @@ def cluster_at(url: Url, text: str) -> Discovery:
 
     Raises ValueError if the URL does not say which primary or which namespace it means.
     """
-    if urls.is_store(url.kind) and (inside := from_outside.forwarded(url.addresses[0])):
+    if urls.is_store(url.kind) and (inside := from_outside.port_forward_target(url.addresses[0])):
         why = f"{url.addresses[0]} is a forwarded port, which reaches one pod and can't follow a failover."
         return _out_of_reach(Discovery((), {}), f"{why} {from_outside.remedy(text, inside)}")
     connection = {name: value for name, value in url.connection.items() if name != "url_options"}
@@ -40,8 +40,8 @@ def cluster_at(url: Url, text: str) -> Discovery:
     lookup = Lookup(given, local)
     of_servers = {name: connection.get(name, "") for name in first_login}
     if not (ways := lookup.ways):
-        found = _finished(
-            url, _behind_balancer(_on_hosts(url, given, connection, local), lookup.ports, of_servers)
+        found = _add_url_details(
+            url, _behind_balancer(_discover_on_hosts(url, given, connection, local), lookup.ports, of_servers)
         )
         has_pods = found.main and "kubernetes" in found.main.service.selector
         problems = {Kubernetes.label: lookup.problem} if lookup.problem and not has_pods else {}
@@ -52,23 +52,23 @@ def cluster_at(url: Url, text: str) -> Discovery:
     found = services_in(lookup.ports, ways, of_servers, Kubernetes.label)
     main, first = found.main, ways[0].behind[0]
     is_heard = main and (main.answers or main.missing or main.roles)
-    is_cut_off = not is_heard and answered(from_outside.are_out_of_reach(lookup.ports.cluster_of(first)))
+    is_cut_off = not is_heard and run_in_thread(from_outside.are_out_of_reach(lookup.ports.cluster_of(first)))
     if is_cut_off or not main:  # a load balancer may still answer, or a pooler for servers elsewhere
-        found = _on_hosts(url, usable, connection, local)
+        found = _discover_on_hosts(url, usable, connection, local)
     if is_cut_off:
         inside = from_outside.Inside([way.inside for way in ways], first.project, contexts.Cluster())
         why = f"Can't reach the pods of {first.service} in the namespace {first.project} from this host."
-        return _out_of_reach(_finished(url, found), f"{why} {from_outside.remedy(text, inside)}")
-    return _finished(url, found)
+        return _out_of_reach(_add_url_details(url, found), f"{why} {from_outside.remedy(text, inside)}")
+    return _add_url_details(url, found)
 
 
 def _check_primary(url: Url, given: Sequence[Endpoint]) -> None:
     """Raises ValueError if the servers watch several primaries, and the URL selects none of them."""
     for store in stores.load_parts("primary_choice"):
-        answered(store.check_primary(url, given))
+        run_in_thread(store.check_primary(url, given))
 
 
-def _on_hosts(url: Url, given: Sequence[Endpoint], connection: Json, local: Local) -> Discovery:
+def _discover_on_hosts(url: Url, given: Sequence[Endpoint], connection: Json, local: Local) -> Discovery:
     _check_primary(url, given)
     found = services_at(given, SOURCE, local)
     if url.sentinel_login and found.main and not found.main.service.connection.sentinel:
@@ -77,7 +77,9 @@ def _on_hosts(url: Url, given: Sequence[Endpoint], connection: Json, local: Loca
 
 
 def _behind_balancer(found: Discovery, ports: PodPorts, of_servers: Json) -> Discovery:
-    """Goes on to the pods that the servers have named, as behind an Ingress or a Service without a selector."""
+    """Returns the service as pods if its servers turn out to be pods, as behind an Ingress or a Service without a
+    selector.
+    """
     if not (plain := found.main):
         return found
     service = plain.service
@@ -92,14 +94,16 @@ def _behind_balancer(found: Discovery, ports: PodPorts, of_servers: Json) -> Dis
     return Discovery(tuple(main if one is old else one for one in in_pods.services), {}, main)
 
 
-def _finished(url: Url, found: Discovery) -> Discovery:
+def _add_url_details(url: Url, found: Discovery) -> Discovery:
     if found.main and not found.main.service.connection.verify and url.connection.get("verify", True):
         found = replace(found, problems=found.problems | {"TLS": UNVERIFIED})
     return _with_clients(url, found)
 
 
 def _out_of_reach(found: Discovery, problem: str) -> Discovery:
-    """Keeps a server that answers at the URL's own address, which can at least be monitored."""
+    """Marks the discovery as out of reach. A server that answers at the URL's own address is kept, since it can be
+    monitored.
+    """
     kept = found if found.main and found.main.answers else Discovery((), {})
     return replace(kept, problems={Kubernetes.label: problem}, is_out_of_reach=True)
 
@@ -122,10 +126,10 @@ def _with_both_logins(url: Url, found: Discovery, of_servers: Json) -> Discovery
 
 
 def _with_clients(url: Url, found: Discovery) -> Discovery:
-    """Gives the store the URL's hosts and options. The URL of a manager's API is not that of an application."""
+    """Stores the URL's hosts and options in the store's connection, unless the URL is that of a manager's API."""
     if found.main is None or not urls.is_store(kind := found.main.service.kind):
         return found
-    if not (urls.is_store(url.kind) or (url.kind == "http" and kinds.of(kind).front_page)):
+    if not (urls.is_store(url.kind) or (url.kind == "http" and kinds.facts_of(kind).front_page)):
         return found
     hosts = [address for address in url.addresses if address not in found.main.read_entries]
     of_clients = {"url_hosts": hosts, "url_options": url.connection.get("url_options", {})}

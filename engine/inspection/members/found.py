@@ -8,7 +8,7 @@ from engine.inspection.endpoint import Endpoint
 from engine.inspection.ports.protocols import Spoken
 from engine.probes.membership import Membership
 from engine.target import split_address
-from engine.target.reported_addresses import are_several_hosts, by_name
+from engine.target.reported_addresses import are_several_hosts, named_addresses
 from engine.wire.dial import is_address
 
 LOCALHOST = frozenset({"127.0.0.1", "127.0.1.1", "::1"})
@@ -42,7 +42,7 @@ class Found:
     async def host_labels(self) -> list[str]:
         """Returns the first labels of the host's names: of the name that led to it, or else of its reverse name."""
         address = self.given or self.endpoint.address
-        addresses = await by_name(address) or [address]
+        addresses = await named_addresses(address) or [address]
         hosts = (split_address(each)[0] for each in addresses)
         return [host.partition(".")[0].lower() for host in hosts if not is_address(host)]
 

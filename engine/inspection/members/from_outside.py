@@ -30,7 +30,7 @@ class Inside(NamedTuple):
     cluster: contexts.Cluster
 
 
-def forwarded(address: str) -> Inside | None:
+def port_forward_target(address: str) -> Inside | None:
     """Returns where `kubectl port-forward` leads from this address. It does not connect, since that can end kubectl."""
     host, port = split_address(address)
     pid = address_owners.server_at(host, port) if is_local(host) else None
@@ -71,14 +71,16 @@ async def are_out_of_reach(ports: Sequence[Endpoint]) -> bool:
 
 
 def remedy(url: str, inside: Inside) -> str:
-    """Returns the commands, without the URL's password. The last one is `assess`, so that options can follow."""
+    """Returns the commands that assess the store from inside its cluster, without the URL's password. `assess` is last,
+    so options can follow.
+    """
     if contexts.IN_CLUSTER in os.environ:
         return f"Check that the NetworkPolicies of the namespace {inside.namespace} admit chaosboard."
     cluster = inside.cluster
     with suppress(EngineError):
-        cluster = cluster.resolved()
+        cluster = cluster.resolve_context()
     file = ["--kubeconfig", cluster.kubeconfig] if cluster.kubeconfig else []
-    installed = _dashboard(cluster)
+    installed = _find_dashboard_pod(cluster)
     namespace, pod = installed or (NAMESPACE, "chaosboard-0")
     context = ["--context", cluster.context] if cluster.context else []
     kubectl = ["kubectl", *file, *context, "-n", namespace, "exec", "-it", pod, "-c", "web", "--"]
@@ -92,7 +94,7 @@ def remedy(url: str, inside: Inside) -> str:
     return f"Install chaosboard in the cluster, and run the assessment there:\n  {install}\n  {assess}"
 
 
-def _dashboard(cluster: contexts.Cluster) -> tuple[str, str] | None:
+def _find_dashboard_pod(cluster: contexts.Cluster) -> tuple[str, str] | None:
     """Returns the namespace and the name of the chart's pod. The credentials may not see all namespaces."""
     for namespace in ("", NAMESPACE):
         with suppress(EngineError):

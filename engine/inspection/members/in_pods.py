@@ -13,7 +13,7 @@ from engine.inspection.members import asking, search
 from engine.inspection.members.found import Found
 from engine.inspection.members.local import Local
 from engine.inspection.members.walk import Walk, with_port
-from engine.inspection.ports.protocols import answered, recognize, verifies
+from engine.inspection.ports.protocols import recognize, run_in_thread, verifies
 from engine.inspection.sources.processes import BALANCERS
 from engine.inspection.workloads.pod_ports import PodPorts
 from engine.target import split_address
@@ -36,7 +36,7 @@ def services_in(ports: PodPorts, ways: Sequence[Way], of_servers: Json, source: 
 
     `of_servers` is the servers' login, if the helpers have another one.
     """
-    walk = answered(_Search(ports, of_servers).walk(ways))
+    walk = run_in_thread(_Search(ports, of_servers).walk(ways))
     if not walk.nodes:
         return Discovery((), {})
     found = search.services_of([walk], source)
@@ -46,7 +46,9 @@ def services_in(ports: PodPorts, ways: Sequence[Way], of_servers: Json, source: 
 
 
 def _with_entry(found: Discovered, ways: Sequence[Way], walk: Walk, ports: PodPorts) -> Discovered:
-    """Gives the servers the user's Service, unless it may miss the leader. Helpers get a Service in any case."""
+    """Sets the user's Service as the servers' entry address, unless it may miss the leader. Helpers get a Service in any
+    case.
+    """
     addresses = {node.address for node in found.service.nodes}
     own = [node for node in walk.nodes if node.endpoint.address in addresses]
     fronts = [way for way in ways if not way.is_of_pod]
@@ -68,7 +70,7 @@ def _may_miss_leader(nodes: Sequence[Found], way: Way) -> bool:
     behind = [node for node in nodes if node.endpoint.key in keys and not node.told.is_helper]
     if any(node.told.is_read_only for node in behind):
         return True
-    has_one_writer = any(kinds.of(node.spoken.kind).replicator for node in behind)
+    has_one_writer = any(kinds.facts_of(node.spoken.kind).replicator for node in behind)
     is_unknown = not all(node.spoken.membership for node in behind)
     has_replicas = len({node.told.role for node in behind}) > 1
     return len(behind) > 1 and has_one_writer and (is_unknown or has_replicas)
@@ -86,16 +88,16 @@ class _Search:
         connection, host = given.connection, split_address(given.address)[0]
         if verifies(connection) and not is_address(host):  # no certificate has the IP address of a pod
             connection = {"server_name": host} | connection
-        nodes += await self._ask([port for way in ways for port in way.behind], given.kind, connection)
+        nodes += await self._ask_pods([port for way in ways for port in way.behind], given.kind, connection)
         for node in nodes:  # the list grows
-            await self._follow(node)
+            await self._add_named_members(node)
         self.found.fronts = [node for node in nodes if _is_front(node, nodes)]
-        self.found.nodes = [_named(node) for node in nodes if node not in self.found.fronts]
+        self.found.nodes = [_name_after_pod(node) for node in nodes if node not in self.found.fronts]
         with suppress(TimeoutError):  # members outside of Kubernetes
             await asyncio.wait_for(self.found.complete(), search.DEADLINE)
         return self.found
 
-    async def _follow(self, teller: Found) -> None:
+    async def _add_named_members(self, teller: Found) -> None:
         """Adds the pods of the members that a node names. A pooler names its server as its own address."""
         told, kind = teller.told, teller.spoken.kind
         for name in (*told.own_addresses, *told.members, *told.related):
@@ -107,9 +109,9 @@ class _Search:
                 named = self.ports.named(with_port(name, teller), teller.endpoint.project)
                 if named := [port for port in named if port.project == teller.endpoint.project]:
                     self.found.skip(name)
-                    self.found.nodes += await self._ask(named, kind, connection)
+                    self.found.nodes += await self._ask_pods(named, kind, connection)
 
-    async def _ask(self, ports: Sequence[Endpoint], kind: str, connection: Json) -> list[Found]:
+    async def _ask_pods(self, ports: Sequence[Endpoint], kind: str, connection: Json) -> list[Found]:
         """Asks all pods of the clusters of these ports, each only once."""
         new = {e.key: e for port in ports for e in self.ports.cluster_of(port) if e.key not in self._asked}
         self._asked.update(new)
@@ -125,13 +127,13 @@ class _Search:
 def _is_front(node: Found, nodes: Sequence[Found]) -> bool:
     """Tells whether it is a pooler or balancer. An unknown one is in a Deployment, and has the ID of another pod."""
     endpoint = node.endpoint
-    if endpoint.software in (*BALANCERS, *kinds.of(node.spoken.kind).poolers):
+    if endpoint.software in (*BALANCERS, *kinds.facts_of(node.spoken.kind).poolers):
         return True
     ids = {other.told.node_id for other in nodes if other.endpoint.group != endpoint.group} - {""}
     return "workload" in endpoint.driver["kubernetes"] and node.told.node_id in ids
 
 
-def _named(node: Found) -> Found:
+def _name_after_pod(node: Found) -> Found:
     """Names a node after its pod. Its Service and its calls are left out, since the search knows them better."""
     endpoint = node.endpoint
     node.endpoint = replace(

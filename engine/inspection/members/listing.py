@@ -7,7 +7,7 @@ from engine.target import Node
 
 
 def lines(found: Discovered) -> Iterator[str]:
-    yield f"  nodes: {', '.join(_node(node, found) for node in found.service.nodes)}"
+    yield f"  nodes: {', '.join(_describe_node(node, found) for node in found.service.nodes)}"
     if found.service.entry:
         yield f"  entry address: {found.service.entry}"
     for address in found.read_entries:
@@ -21,7 +21,7 @@ def lines(found: Discovered) -> Iterator[str]:
         yield f"  not reached: {address} ({why})"
 
 
-def _node(node: Node, found: Discovered) -> str:
+def _describe_node(node: Node, found: Discovered) -> str:
     role = found.roles.get(node.name)
     if not node.address:
         return f"{node.name} (no port)"

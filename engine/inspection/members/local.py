@@ -24,7 +24,7 @@ class Local:
 
     @classmethod
     def read(cls) -> Self:
-        """Containers come first, since their engine's proxy may hold the port."""
+        """Lists the servers of this host. Containers come first, since their engine's proxy may hold the port."""
         containers: list[Endpoint] = []
         with suppress(EngineError):
             containers += Containers().endpoints()
@@ -38,14 +38,16 @@ class Local:
 
     def at(self, ips: Collection[str], port: int) -> Endpoint | None:
         """Returns the server at these addresses of one name; None if they lead to different servers."""
-        found = [endpoint for ip in sorted(ips) if (endpoint := self._at(ip, port))]
+        found = [endpoint for ip in sorted(ips) if (endpoint := self._server_at_ip(ip, port))]
         servers = {address_owners.server_at(ip, port) for ip in ips} - {None}
         is_ambiguous = len(servers) > 1 and len({endpoint.member for endpoint in found}) > 1
         return found[0] if found and not is_ambiguous else None
 
-    def _at(self, ip: str, port: int) -> Endpoint | None:
-        """A server that listens on all interfaces is listed at 127.0.0.1, where another server may listen too."""
-        wanted, loopback = listening.reached(ip, port), f"127.0.0.1:{port}"
+    def _server_at_ip(self, ip: str, port: int) -> Endpoint | None:
+        """Returns the server at this address, or None. One that listens on all interfaces is listed at 127.0.0.1, where
+        another may listen too.
+        """
+        wanted, loopback = listening.reachable_address(ip, port), f"127.0.0.1:{port}"
         pids, is_at_loopback = address_owners.pids_at(ip, port), address_owners.is_also_at_loopback(ip, port)
         for endpoint in self.endpoints:
             if wanted in (endpoint.address, *endpoint.known_at) or (
@@ -58,7 +60,7 @@ class Local:
         return None
 
     def container_named(self, address: str, caller: Endpoint) -> Endpoint | None:
-        """Containers know each other by names that the host can't resolve."""
+        """Returns the container that `caller` knows by this address, whose name the host can't resolve."""
         containers = (e for e in self.endpoints if e.noun == caller.noun == "container")
         return next((e for e in containers if address in e.names(caller)), None)
 
@@ -66,7 +68,7 @@ class Local:
         return [e for e in self.endpoints if (e.noun, e.member) == (node.noun, node.member)]
 
     def client_ports(self, node: Endpoint, like: int) -> list[Endpoint]:
-        """The ports of a node. The first is the likeliest match for the port `like` of its peer."""
+        """Returns the ports of a node, with the likeliest match for its peer's port `like` first."""
 
         def unlikeness(port: Endpoint) -> tuple[bool, bool, int]:
             is_other = is_auxiliary(port.own_port, port.port_name, software=port.software)
@@ -80,7 +82,7 @@ class Local:
         Any process can connect to a port, so one of another user must not get the login for that.
         """
         alike = {e.member: e for e in self.endpoints if e.member != node.member and _is_alike(e, node)}
-        connected = (e for e in alike.values() if self._calls(e, node) or self._calls(node, e))
+        connected = (e for e in alike.values() if self._is_calling(e, node) or self._is_calling(node, e))
         return [endpoint for endpoint in connected if _owner(endpoint) == _owner(node)]
 
     def replicates(self, one: Endpoint, other: Endpoint) -> bool:
@@ -95,7 +97,7 @@ class Local:
             managers = processes_of([int(node.member)])
         return [port for pid in managers for port in self.ports_of(replace(node, member=str(pid)))]
 
-    def _calls(self, caller: Endpoint, called: Endpoint) -> bool:
+    def _is_calling(self, caller: Endpoint, called: Endpoint) -> bool:
         return not self._addresses(called).isdisjoint(caller.sockets or ())
 
     def _addresses(self, node: Endpoint) -> set[str]:
@@ -104,17 +106,20 @@ class Local:
 
 def serves(endpoint: Endpoint, kind: str) -> bool:
     """Whether it is the server itself, and not a tunnel, pooler or balancer in front of it."""
-    facts = kinds.of(kind)
+    facts = kinds.facts_of(kind)
     if endpoint.balances or endpoint.program in facts.poolers:
         return False
     if endpoint.noun == "container" and "" in facts.membership:
         return True
-    return is_cluster_software(endpoint) and kinds.of(endpoint.kind or "http").membership == facts.membership
+    return (
+        is_cluster_software(endpoint)
+        and kinds.facts_of(endpoint.kind or "http").membership == facts.membership
+    )
 
 
 def is_cluster_software(endpoint: Endpoint) -> bool:
     """Whether its program or image is one that can list its members."""
-    return any(name in endpoint.software for name in kinds.of(endpoint.kind or "http").membership)
+    return any(name in endpoint.software for name in kinds.facts_of(endpoint.kind or "http").membership)
 
 
 def _is_alike(one: Endpoint, other: Endpoint) -> bool:

@@ -15,10 +15,10 @@ from engine.inspection.endpoint import Endpoint
 from engine.inspection.members import asking, naming
 from engine.inspection.members.found import Found
 from engine.inspection.members.local import Local, is_cluster_software, serves
-from engine.inspection.members.walk import Walk, matched
+from engine.inspection.members.walk import Walk, prefer_local_endpoint
 from engine.inspection.ports.admin_pages import Auxiliary
 from engine.inspection.ports.offered_ports import Port
-from engine.inspection.ports.protocols import Spoken, answered, recognize, verifies
+from engine.inspection.ports.protocols import Spoken, recognize, run_in_thread, verifies
 from engine.target import split_address
 from engine.target.connection import MAX_HOSTS
 from engine.target.reported_addresses import ips_of
@@ -35,7 +35,7 @@ UNVERIFIED_MEMBERS = (
 
 def services_at(given: Sequence[Endpoint], source: str, local: Local | None = None) -> Discovery:
     """The service of these nodes with all its members, and the service that elects its leader."""
-    walks = answered(_search(given, local or Local.read()))
+    walks = run_in_thread(_search(given, local or Local.read()))
     if not walks[0].nodes:
         return Discovery((), {given[0].address: "Skipped: this is an SSH port or a forbidden address."})
     found, problem = services_of(walks, source, given), _why_incomplete(walks[0])
@@ -58,7 +58,7 @@ def services_of(walks: Sequence[Walk], source: str, given: Sequence[Endpoint] = 
 
 async def _search(given: Sequence[Endpoint], local: Local) -> list[Walk]:
     walks = [walk := await _walk(given, local)]
-    if walk.nodes and kinds.of(walk.nodes[0].spoken.kind).coordinated:
+    if walk.nodes and kinds.facts_of(walk.nodes[0].spoken.kind).coordinated:
         await _add_managers(walk)
         if coordinator := next(_coordinators(walk), None):
             walks.append(await _walk([coordinator], local))
@@ -68,10 +68,10 @@ async def _search(given: Sequence[Endpoint], local: Local) -> list[Walk]:
 
 async def _walk(given: Sequence[Endpoint], local: Local) -> Walk:
     walk = Walk(local)
-    for first in filter(None, await asyncio.gather(*(_first(endpoint, walk) for endpoint in given))):
+    for first in filter(None, await asyncio.gather(*(_ask_given_node(endpoint, walk) for endpoint in given))):
         if not await _follow_api(first, walk):
             await walk.add(first)
-    if walk.nodes and kinds.of(walk.nodes[0].spoken.kind).coordinated:
+    if walk.nodes and kinds.facts_of(walk.nodes[0].spoken.kind).coordinated:
         await _add_managers(walk)  # a manager on this host lists the members on other hosts
     try:
         await asyncio.wait_for(walk.complete(), DEADLINE)
@@ -80,7 +80,7 @@ async def _walk(given: Sequence[Endpoint], local: Local) -> Walk:
     return walk
 
 
-async def _first(given: Endpoint, walk: Walk) -> Found | None:
+async def _ask_given_node(given: Endpoint, walk: Walk) -> Found | None:
     """The node at a given address, also if it does not answer. A peer port stands for the port of its clients."""
     ips: frozenset[str] = frozenset()
     with suppress(OSError):
@@ -91,7 +91,7 @@ async def _first(given: Endpoint, walk: Walk) -> Found | None:
     if not (answers := await recognize([asked])):
         return None
     spoken = answers[0][1]
-    endpoint = matched(replace(given, service=given.service or spoken.kind), local, spoken)
+    endpoint = prefer_local_endpoint(replace(given, service=given.service or spoken.kind), local, spoken)
     is_unrecognized = not spoken.heard or spoken.kind == "tcp"
     if is_unrecognized and local and serves(local, kind or "http"):
         found = await walk.at_client_port(local, local.own_port, kind or "http", spoken.connection)
@@ -104,7 +104,7 @@ async def _first(given: Endpoint, walk: Walk) -> Found | None:
 
 
 async def _follow_api(web: Found, walk: Walk) -> bool:
-    """Whether a web server turned out to be the API of another kind, whose nodes were added in its place."""
+    """If a web server is the API of another kind, adds that kind's nodes to the walk. Returns whether it did."""
     if web.spoken.kind != "http" or web.spoken.membership or not web.spoken.heard:
         return False
     api = asking.node_at(web.endpoint, "http", web.spoken.connection)
@@ -119,7 +119,7 @@ async def _follow_api(web: Found, walk: Walk) -> bool:
 async def _add_managers(walk: Walk) -> None:
     """Gives the nodes the names, the API and the calls of their failover manager."""
     kind = walk.nodes[0].spoken.kind
-    if regroup := kinds.of(kind).regroup:
+    if regroup := kinds.facts_of(kind).regroup:
         apis = await recognize(
             [port for node in walk.nodes for port in walk.local.manager_ports(node.endpoint)]
         )
@@ -136,7 +136,7 @@ async def _add_managers(walk: Walk) -> None:
 
 
 def _coordinators(walk: Walk) -> Iterator[Endpoint]:
-    """The stores that the managers of the nodes are connected to. They get no login."""
+    """Yields the stores that the nodes' managers are connected to, without a login."""
     for node in walk.nodes:
         for address in sorted(node.endpoint.calls) if node.spoken.connection.get("manager") else ():
             with suppress(ValueError):  # the name of a compose service
@@ -163,7 +163,9 @@ def _ports(walk: Walk, number: int) -> Iterator[Port]:
 
 
 def _with_entry(found: Discovered, given: Sequence[Endpoint], walk: Walk) -> Discovered:
-    """Gives the servers the balancer in front of them. With several addresses, clients use the URL's list instead."""
+    """Sets the balancer in front of the servers as their entry address. With several addresses, clients use the URL's
+    list instead.
+    """
     addresses = {node.address for node in found.service.nodes}
     has_data = any(node.endpoint.address in addresses and not node.told.is_helper for node in walk.nodes)
     if not (has_data and walk.fronts):
@@ -175,6 +177,7 @@ def _with_entry(found: Discovered, given: Sequence[Endpoint], walk: Walk) -> Dis
 
 
 def _with_unreached(found: Discovered, walks: Sequence[Walk]) -> Discovered:
+    """Adds the members that the service's nodes name but that were not reached, each with the reason."""
     address = found.service.nodes[0].address
     for walk in walks:
         for node in walk.nodes:
@@ -206,7 +209,7 @@ def _why_incomplete(walk: Walk) -> str:
     if (
         walk.cluster_name
         or any(node.spoken.membership for node in walk.nodes)
-        or "" not in kinds.of(first.kind).membership
+        or "" not in kinds.facts_of(first.kind).membership
     ):
         return ""
     if "password" in first.missing:

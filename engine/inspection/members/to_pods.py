@@ -11,7 +11,7 @@ from engine.inspection import sources
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.members.in_pods import Way
 from engine.inspection.members.local import Local
-from engine.inspection.ports.protocols import answered
+from engine.inspection.ports.protocols import run_in_thread
 from engine.inspection.sources.kubernetes import Kubernetes
 from engine.inspection.workloads.cluster import NAMESPACES, allowed_namespaces
 from engine.inspection.workloads.pod_ports import PodPorts
@@ -29,17 +29,19 @@ NO_KUBECONFIG = (
 
 
 class Lookup:
-    """`ways` is empty unless all addresses lead to pods. `problem` says why a name of the cluster leads to none."""
+    """Finds the pods behind a URL. `ways` is empty unless all addresses lead to pods, and `problem` says why a name of
+    the cluster leads to none.
+    """
 
     def __init__(self, given: Sequence[Endpoint], local: Local) -> None:
-        """Raises ValueError for a name that fits several namespaces."""
+        """Reads the cluster if the addresses may lead to pods. Raises ValueError for a name that fits several namespaces."""
         self.ports, self.ways, self.problem = PodPorts((), Names(())), list[Way](), ""
         host = split_address(given[0].address)[0]
         is_of_cluster = without_domain(host) != host
         if not client.is_configured():
             self.problem = NO_KUBECONFIG if is_of_cluster else ""
             return
-        ips = answered(_resolved(given))
+        ips = run_in_thread(_resolve_all(given))
         if any(any(map(is_local, own)) or local.at(own, e.port) for e, own in zip(given, ips, strict=True)):
             return
         _, dot, namespace = without_domain(host).rpartition(".")
@@ -63,7 +65,9 @@ class Lookup:
             self.problem = f"No pod serves {given[0].address}. {CHECK}"
 
     def _way(self, given: Endpoint, ips: frozenset[str]) -> Way | None:
-        """A name that resolves counts only by its IP addresses, since the cluster may have an unrelated namesake."""
+        """Returns the pods behind one address, or None. A name that resolves counts only by its IPs, since the cluster
+        may have an unrelated namesake.
+        """
         behind = self.ports.at(ips, given.port) if ips else self.ports.named(given.address)
         if not behind:
             return None
@@ -73,7 +77,7 @@ class Lookup:
         return Way(given, address, behind, is_of_pod, self.ports.name_inside(address, behind[0]))
 
 
-async def _resolved(given: Sequence[Endpoint]) -> list[frozenset[str]]:
+async def _resolve_all(given: Sequence[Endpoint]) -> list[frozenset[str]]:
     async def resolve(address: str) -> frozenset[str]:
         with suppress(OSError):
             return await ips_of(address)

@@ -19,14 +19,16 @@ from engine.inspection.members.local import Local, serves
 from engine.inspection.ports.protocols import Spoken, verifies
 from engine.target import split_address
 from engine.target.connection import MAX_HOSTS
-from engine.target.reported_addresses import address_of, by_name, ips_of
+from engine.target.reported_addresses import address_of, ips_of, named_addresses
 from engine.wire import reason
 
 MAX_PORTS = 4  # of one process or container that are tried
 
 
-def matched(plain: Endpoint, local: Endpoint | None, spoken: Spoken) -> Endpoint:
-    """The local process or container, if it is the server. With TLS, it keeps the name that its certificate has."""
+def prefer_local_endpoint(plain: Endpoint, local: Endpoint | None, spoken: Spoken) -> Endpoint:
+    """Returns the local process or container if it is the server, and else `plain`. With TLS, it keeps the name in the
+    certificate.
+    """
     if not (local and serves(local, spoken.kind)):
         return plain
     if spoken.connection.get("tls") or verifies(spoken.connection):
@@ -55,7 +57,9 @@ class Walk:
     )  # whether it is a helper, and the reason
 
     async def add(self, new: Found) -> None:
-        """Of two addresses of one node, the better one has a driver, or is the one that the node advertises."""
+        """Adds a node, or merges it with the same one at another address. The address with a driver wins, or else the one
+        that the node advertises.
+        """
         for same in [node for node in self.nodes if node.is_same(new)]:
             if new.given and not new.is_at(same.ips, same.endpoint.port):
                 continue  # both may be balancers, which only the node's own address will show
@@ -81,6 +85,7 @@ class Walk:
         return next((names[key] for key in keys if isinstance(names.get(key), str)), "")
 
     async def complete(self) -> None:
+        """Adds the members that the known nodes name or are connected to, until no new one turns up."""
         await asyncio.gather(*(self._look_behind(node) for node in self.nodes if not node.endpoint.driver))
         followed: set[Found] = set()
         while node := next((node for node in self.nodes if node not in followed), None):
@@ -96,7 +101,7 @@ class Walk:
         """Asks a server at its own addresses, since the given one may be that of a balancer."""
         for name in given.told.own_addresses[:MAX_PORTS] if given.given else ():
             with suppress(OSError, ValueError):
-                found = await self._at_name(given, name, is_related=False)
+                found = await self._find_member(given, name, is_related=False)
                 if isinstance(found, Found) and found.is_same(given):
                     return await self.add(found)
         return None
@@ -105,7 +110,7 @@ class Walk:
         """The reason for each named member that was not found at any address."""
         found = {address for node in self.nodes for address in node.told.own_addresses}
         for teller, node in product(self.nodes, repeat=2):
-            found |= helpers.announced(teller.endpoint, teller.told, node.endpoint, node.spoken)
+            found |= helpers.announced_names(teller.endpoint, teller.told, node.endpoint, node.spoken)
         return {
             name: why
             for name, (is_helper, why) in self._missed.items()
@@ -132,11 +137,12 @@ class Walk:
         return True
 
     async def _try_name(self, teller: Found, name: str) -> None:
+        """Adds the member at an address that `teller` has named, or notes why it was not reached."""
         is_related, other = name in teller.told.related, ""
         try:
-            why = await self._at_name(teller, name, is_related=is_related)
+            why = await self._find_member(teller, name, is_related=is_related)
             if why and isinstance(why, str) and (other := _with_own_port(name, teller)):
-                why = await self._at_name(teller, other, is_related=is_related)
+                why = await self._find_member(teller, other, is_related=is_related)
             if isinstance(why, Found):
                 return await self.add(why)
         except OSError as error:
@@ -147,7 +153,7 @@ class Walk:
             self._missed[other or with_port(name, teller)] = teller.told.is_helper != is_related, why
         return None
 
-    async def _at_name(self, teller: Found, name: str, *, is_related: bool) -> Found | str:
+    async def _find_member(self, teller: Found, name: str, *, is_related: bool) -> Found | str:
         """Returns the member at this address, or why there is none, or "" if the address is known already."""
         address = with_port(name, teller)
         if container := self.local.container_named(address, teller.endpoint):
@@ -162,9 +168,9 @@ class Walk:
             return "a loopback address of another host"
         connection = teller.spoken.connection | (teller.told.related_connection if is_related else {})
         kind, plain = teller.spoken.kind, Endpoint(teller.spoken.kind, address, "", address)
-        ways = [matched(plain, local, teller.spoken)]
+        ways = [prefer_local_endpoint(plain, local, teller.spoken)]
         if verifies(connection):  # a certificate seldom has the IP address by which a member is listed
-            named = await by_name(address, self._guesses(name, teller))
+            named = await named_addresses(address, self._guesses(name, teller))
             ways += [replace(ways[0], address=each, aliases=(address,)) for each in named]
         answers = await asyncio.gather(*(self._ask(way, kind, connection, ips) for way in ways))
         reasons = [_why_not_member(found, teller, is_related=is_related) for found in answers]
@@ -177,8 +183,10 @@ class Walk:
         return [name, name + dot + domain] if name else []
 
     async def _try_neighbor(self, node: Found, neighbor: Endpoint) -> None:
-        """Finds members that are not named: the node needs a login, or knows only their peer ports."""
-        facts = kinds.of(node.spoken.kind)
+        """Adds a connected local server if it is a member that is not named, as when the node needs a login or knows only
+        its peer port.
+        """
+        facts = kinds.facts_of(node.spoken.kind)
         is_peer = facts.meshed or not facts.replicator or self.local.replicates(node.endpoint, neighbor)
         connection = node.spoken.connection
         if not is_peer and node.told.related:
@@ -192,7 +200,7 @@ class Walk:
             return
         is_related = found.told.is_helper != node.told.is_helper
         if is_related and node.told.related_ids:
-            belongs = bool(helpers.announced(node.endpoint, node.told, found.endpoint, found.spoken))
+            belongs = bool(helpers.announced_names(node.endpoint, node.told, found.endpoint, found.spoken))
         elif is_related:
             belongs = node.told.is_helper or not node.endpoint.names(neighbor).isdisjoint(found.told.related)
         else:
@@ -213,12 +221,14 @@ class Walk:
 
 
 def with_port(name: str, teller: Found) -> str:
-    """A name without a port gets that of the teller."""
+    """Returns the name with a port, by default that of the node which told it."""
     return name if name.rpartition(":")[2].isdecimal() else f"{name}:{teller.endpoint.own_port}"
 
 
 def _with_own_port(name: str, teller: Found) -> str:
-    """Returns a name without a port at that of the server, if the user's address has another, as a balancer's may."""
+    """Returns a portless name with the server's own port, if the user's address has another one, as a balancer's may.
+    Else "".
+    """
     own = next(iter(teller.told.own_addresses), "") if teller.given and not teller.endpoint.driver else ""
     address, guess = f"{name}:{own.rpartition(':')[2]}", with_port(name, teller)
     return address if own and guess not in (name, address) else ""
@@ -240,7 +250,9 @@ def _is_loopback(ip: str) -> bool:
 
 
 def _shares_loopback(teller: Found, named: Endpoint | None) -> bool:
-    """A container may name the published port of another one. A server elsewhere means its own host."""
+    """Returns whether a loopback address that `teller` names means this host. A container may name another one's
+    published port.
+    """
     if teller.endpoint.noun == "container":
         return named is not None and (named.noun, named.project) == ("container", teller.endpoint.project)
     return any(map(is_local, teller.ips))

@@ -42,8 +42,10 @@ class Auxiliary(IntEnum):
 
 
 async def auxiliary(address: str, connection: Connection) -> Auxiliary:
-    """A port with a front page of its own is for clients, whatever else it shows."""
-    front = await _page(address, connection, "/")
+    """Returns whether an HTTP port seems to be for metrics or administration. One with a front page of its own is for
+    clients.
+    """
+    front = await _fetch_page(address, connection, "/")
     own = [
         *(kind.admin_page for _, kind in kinds.every()),
         *(each.admin_page for _, each in managers.REGISTRY),
@@ -54,7 +56,7 @@ async def auxiliary(address: str, connection: Connection) -> Auxiliary:
     if DOUBTFUL_FRONT_PAGE.search(front.body):
         return Auxiliary.PERHAPS
     for path, sign in PAGES.items() if front.status >= 400 else ():
-        page = await _page(address, connection, path)
+        page = await _fetch_page(address, connection, path)
         if page.status == 200 and re.search(sign, page.body):
             return Auxiliary.PERHAPS
     return Auxiliary.NO
@@ -65,11 +67,11 @@ async def kind_shown(address: str, connection: Connection) -> str:
     signs = {name: kind.front_page for name, kind in kinds.every() if kind.front_page}
     if not signs:
         return ""
-    front = await _page(address, connection, revealed_path(connection.path) or "/")
+    front = await _fetch_page(address, connection, revealed_path(connection.path) or "/")
     return next((name for name, sign in signs.items() if re.search(sign, front.head + front.body)), "")
 
 
-async def statistics(address: str) -> str:
+async def find_statistics_url(address: str) -> str:
     """The URL of HAProxy's statistics on this port; "" where it has none."""
     for path in STATISTICS:
         try:
@@ -81,7 +83,7 @@ async def statistics(address: str) -> str:
     return ""
 
 
-async def _page(address: str, connection: Connection, path: str) -> Response:
+async def _fetch_page(address: str, connection: Connection, path: str) -> Response:
     """The start of a page; its status is 0 where there is no answer."""
     client = Http(*split_address(address), connections=1, tls=connection.context())
     try:

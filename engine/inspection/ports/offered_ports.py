@@ -13,9 +13,11 @@ Port = tuple[Endpoint, Spoken]
 EPHEMERAL = 32768  # from here on, Linux gives ports to servers that ask for any, as for JMX
 
 
-def offered(ports: Iterable[Port]) -> list[Port]:
-    """The main port first; each other one has a name of its own. A balancer tells its statistics on any of them."""
-    main, *others = ports = sorted(ports, key=_order)
+def choose_ports(ports: Iterable[Port]) -> list[Port]:
+    """Returns the ports of a node that become services, the main one first. All get a balancer's statistics page,
+    whichever port has it.
+    """
+    main, *others = ports = sorted(ports, key=_main_port_first)
     chosen = [main]
     for endpoint, spoken in others:
         if any(endpoint.own_port == known.own_port for known, _ in chosen):  # at another address
@@ -35,7 +37,7 @@ def offered(ports: Iterable[Port]) -> list[Port]:
     ]
 
 
-def _order(port: Port) -> tuple[int, ...]:
+def _main_port_first(port: Port) -> tuple[int, ...]:
     endpoint, spoken = port
     number = endpoint.own_port
     return (

@@ -79,8 +79,8 @@ class Spoken:
         return 0 if self.kind == "tcp" else 1
 
 
-def answered(work: Coroutine[Any, Any, T]) -> T:
-    """The result of `work`, done in a thread of its own: a name server that keeps silent must not delay the answer."""
+def run_in_thread(work: Coroutine[Any, Any, T]) -> T:
+    """Runs a coroutine in a thread of its own and returns its result, so that a silent name server can't delay it."""
     result: Future[T] = Future()
 
     async def answer() -> None:
@@ -115,9 +115,9 @@ async def _ask_all(endpoints: Sequence[Endpoint]) -> list[tuple[Endpoint, Spoken
         async for spoken in _recognize(endpoint, alone=ports[endpoint.group, endpoint.member] == 1):
             known[i], silent = spoken, 0
         if (last := known[i]) and last.heard:
-            known[i] = last = replace(last, cluster=await _cluster(endpoint.address, last))
-            if last.well and kinds.of(last.kind).replicator:
-                known[i] = replace(last, follows=await _primary(endpoint.address, last))
+            known[i] = last = replace(last, cluster=await _ask_cluster_name(endpoint.address, last))
+            if last.well and kinds.facts_of(last.kind).replicator:
+                known[i] = replace(last, follows=await _ask_primary_address(endpoint.address, last))
 
     waiting = {asyncio.create_task(follow(i, endpoint)) for i, endpoint in enumerate(endpoints)}
     end = time.monotonic() + DEADLINE
@@ -152,7 +152,9 @@ def _connection(kind: str, endpoint: Endpoint) -> Json:
 
 
 async def _recognize(endpoint: Endpoint, *, alone: bool) -> AsyncIterator[Spoken | None]:
-    """What is known after each answer: the next one may never come. `alone` if its node has no other port."""
+    """Yields what is known of a port after each answer, since the next may never come. `alone` means that its node has no
+    other port.
+    """
     if not endpoint.port:
         return
     host, port = split_address(endpoint.address)
@@ -168,9 +170,9 @@ async def _recognize(endpoint: Endpoint, *, alone: bool) -> AsyncIterator[Spoken
             yield spoken
         return
     kind = endpoint.kind
-    if kinds.of(kind).greeting and _has_rival(kind):
-        kind = _greeted(await _reply(endpoint.address, b"", KNOCK_TIMEOUT) or b"") or kind
-    yield (expected := await _asked(kind, endpoint))
+    if kinds.facts_of(kind).greeting and _has_rival(kind):
+        kind = _kind_of_greeting(await _first_reply(endpoint.address, b"", KNOCK_TIMEOUT) or b"") or kind
+    yield (expected := await _check_as_kind(kind, endpoint))
     if not (alone or expected.heard or kind_at(endpoint.own_port) == endpoint.kind):
         async for spoken in _explore(replace(endpoint, kind=""), alone=False):
             if spoken and spoken.well:
@@ -179,65 +181,70 @@ async def _recognize(endpoint: Endpoint, *, alone: bool) -> AsyncIterator[Spoken
 
 def _has_rival(kind: str) -> bool:
     """Whether another kind has its port. Its program and image may then be those of the other, as of a fork."""
-    ports = set(kinds.of(kind).ports)
+    ports = set(kinds.facts_of(kind).ports)
     return any(name != kind and ports.intersection(other.ports) for name, other in kinds.every())
 
 
 async def _explore(endpoint: Endpoint, *, alone: bool) -> AsyncIterator[Spoken | None]:
-    """As `_recognize`, for a port that may speak anything."""
-    greeting = await _reply(endpoint.address, b"", GREETING_TIMEOUT)
+    """Tries protocols on a port of unknown kind, and yields what is known after each answer. None means that it is not
+    offered.
+    """
+    greeting = await _first_reply(endpoint.address, b"", GREETING_TIMEOUT)
     if greeting is None:
         return
     if greeting.startswith(b"SSH-"):
         yield None
         return
     yield replace(spoken_without_answer(endpoint), heard=True)
-    spoken = Spoken("tcp", endpoint.connection, heard=True) if greeting else await _web(endpoint)
+    spoken = (
+        Spoken("tcp", endpoint.connection, heard=True) if greeting else await _check_as_web_server(endpoint)
+    )
     yield spoken
     if spoken.kind == "tcp":
-        if kind := _greeted(greeting) if greeting else await _knock(endpoint.address):
-            yield replace(await _asked(kind, endpoint), heard=True)
-    elif spoken.kind == "http" and (shown := await _shown(endpoint, spoken)):
+        if kind := _kind_of_greeting(greeting) if greeting else await _knock(endpoint.address):
+            yield replace(await _check_as_kind(kind, endpoint), heard=True)
+    elif spoken.kind == "http" and (shown := await _ask_by_front_page(endpoint, spoken)):
         yield shown
     elif spoken.kind == "http" and not alone:
         purpose = await admin_pages.auxiliary(endpoint.address, build(Connection, spoken.connection))
         yield (spoken := replace(spoken, auxiliary=purpose))
-        if endpoint.balances and (url := await admin_pages.statistics(endpoint.address)):
+        if endpoint.balances and (url := await admin_pages.find_statistics_url(endpoint.address)):
             only = purpose or url == f"http://{endpoint.address}/"
             connection = {**spoken.connection, "statistics": url}
             yield replace(spoken, connection=connection, auxiliary=Auxiliary.YES if only else purpose)
 
 
-async def _shown(endpoint: Endpoint, web: Spoken) -> Spoken | None:
-    """The answer of a port whose front page is that of a kind, with the TLS that the web server needs."""
+async def _ask_by_front_page(endpoint: Endpoint, web: Spoken) -> Spoken | None:
+    """Checks a port as the kind whose front page it shows, with the web server's TLS. Returns None if it shows none."""
     tls: Json = {name: web.connection[name] for name in ("tls", "verify") if name in web.connection}
     reached = replace(endpoint, connection={**endpoint.connection, **tls})
     kind = await admin_pages.kind_shown(endpoint.address, build(Connection, reached.connection))
-    return replace(await _asked(kind, reached), heard=True) if kind else None
+    return replace(await _check_as_kind(kind, reached), heard=True) if kind else None
 
 
-def _greeted(greeting: bytes) -> str:
+def _kind_of_greeting(greeting: bytes) -> str:
     """The kind of a server that speaks first; "" for an unknown one."""
     greeting_kinds = ((name, kind.greeting) for name, kind in kinds.every() if kind.greeting)
     return next((name for name, pattern in greeting_kinds if re.match(pattern, greeting)), "")
 
 
 async def _knock(address: str) -> str:
-    """The kind of a server that speaks no HTTP; "" for an unknown one. Behind a balancer, a greeting may come late.
+    """Sends each kind's test message to a server that speaks no HTTP, and returns the kind that it answers as, or "".
+    Behind a balancer, a greeting may come late.
 
     The knocks go side by side, so that a silent port takes no longer with each new kind.
     """
     knocks = {name: kind.knock for name, kind in kinds.every() if kind.knock}
     replies = await asyncio.gather(
-        *(_reply(address, knock.message, KNOCK_TIMEOUT) for knock in knocks.values())
+        *(_first_reply(address, knock.message, KNOCK_TIMEOUT) for knock in knocks.values())
     )
     for (kind, knock), reply in zip(knocks.items(), replies, strict=True):
-        if reply and (found := kind if re.match(knock.answer, reply) else _greeted(reply)):
+        if reply and (found := kind if re.match(knock.answer, reply) else _kind_of_greeting(reply)):
             return found
     return ""
 
 
-async def _cluster(address: str, spoken: Spoken) -> str:
+async def _ask_cluster_name(address: str, spoken: Spoken) -> str:
     node = Node("", address, kind=spoken.kind, connection=build(Connection, spoken.connection))
     with suppress(EngineError, WireError, OSError, *ODD_ANSWER):
         session = probe_for(spoken.kind).session(node)
@@ -248,13 +255,13 @@ async def _cluster(address: str, spoken: Spoken) -> str:
     return ""
 
 
-async def _primary(address: str, spoken: Spoken) -> str:
+async def _ask_primary_address(address: str, spoken: Spoken) -> str:
     node = Node("", address, kind=spoken.kind, connection=build(Connection, spoken.connection))
     view = (await ask(probe_for(spoken.kind), node, ANSWER_TIMEOUT)).view
     return view.leader if view and view.follows and view.leader else ""
 
 
-async def _reply(address: str, message: bytes, timeout: float) -> bytes | None:
+async def _first_reply(address: str, message: bytes, timeout: float) -> bytes | None:
     """What a server says first, to `message` if there is one; None where no connection can be opened."""
     try:
         reader, writer = await open_connection(*split_address(address))
@@ -265,17 +272,21 @@ async def _reply(address: str, message: bytes, timeout: float) -> bytes | None:
         with suppress(OSError, EOFError):
             writer.write(message)
             reply = await asyncio.wait_for(reader.read(64), timeout)
-            if not message and (facts := kinds.banning(reply)):
+            if not message and (facts := kinds.find_banning_kind(reply)):
                 await asyncio.wait_for(facts.end_handshake(reply, reader, writer), KNOCK_TIMEOUT)
         return reply
     finally:
         writer.transport.abort()
 
 
-async def _asked(kind: str, endpoint: Endpoint) -> Spoken:
-    connection, answer = await _settle(kind, endpoint.address, _connection(kind, endpoint))
-    if (user := kinds.of(kind).default_user) and answer.health is Health.UP and "user" not in connection:
-        named, refusal = await _settle(kind, endpoint.address, {**connection, "user": user})
+async def _check_as_kind(kind: str, endpoint: Endpoint) -> Spoken:
+    connection, answer = await _check_and_adapt_tls(kind, endpoint.address, _connection(kind, endpoint))
+    if (
+        (user := kinds.facts_of(kind).default_user)
+        and answer.health is Health.UP
+        and "user" not in connection
+    ):
+        named, refusal = await _check_and_adapt_tls(kind, endpoint.address, {**connection, "user": user})
         if refusal.field == "password":
             return spoken_from_answer(kind, named, refusal)
     return spoken_from_answer(kind, connection, answer)
@@ -283,14 +294,14 @@ async def _asked(kind: str, endpoint: Endpoint) -> Spoken:
 
 def spoken_from_answer(kind: str, connection: Json, answer: Answer) -> Spoken:
     missing = MISSING.get(answer.field, ())
-    if "password" in missing and kinds.of(kind).has_users:
+    if "password" in missing and kinds.facts_of(kind).has_users:
         missing = MISSING["password" if "user" in connection else "user"]
     well = answer.health is Health.UP
     spoken = Spoken(kind, connection, missing, well, heard=well or bool(missing))
     return spoken if well else replace(spoken, problem=answer.text, is_untrusted=answer.field == "ca")
 
 
-async def _settle(kind: str, address: str, connection: Json) -> tuple[Json, Answer]:
+async def _check_and_adapt_tls(kind: str, address: str, connection: Json) -> tuple[Json, Answer]:
     """Asks with the probe for `kind`, and adds to the connection what the answers show to be needed."""
     mends: dict[str, Json] = {"tls": {"tls": True}, "ca": {"verify": False}}
     if demands_verification(connection):
@@ -318,9 +329,9 @@ def verifies(connection: Json) -> bool:
     return demands_verification(connection) or bool(connection.get("tls") and connection.get("verify", True))
 
 
-async def _web(endpoint: Endpoint) -> Spoken:
-    """HTTP with the first path that answers well, gRPC, or else the port alone."""
-    connection, answer = await _settle("http", endpoint.address, endpoint.connection)
+async def _check_as_web_server(endpoint: Endpoint) -> Spoken:
+    """Finds out whether the port speaks HTTP, and at which path it answers well, or gRPC, or else only TCP."""
+    connection, answer = await _check_and_adapt_tls("http", endpoint.address, endpoint.connection)
     spoken = replace(spoken_from_answer("http", connection, answer), heard=True)
     if pages := await healthy_pages(endpoint.address, build(Connection, connection), endpoint.health_pages):
         paths = tuple(page["path"] for page in pages if page.get("port") == pages[0].get("port"))
@@ -328,17 +339,19 @@ async def _web(endpoint: Endpoint) -> Spoken:
     if spoken.well or "password" in spoken.missing:
         return spoken
     if answer.field == "http2":
-        grpc = await _asked("grpc", endpoint)
+        grpc = await _check_as_kind("grpc", endpoint)
         return grpc if grpc.well else replace(spoken, connection={**connection, "http2": True})
     for path in HEALTH_PATHS if answer.health is Health.FAILING else ():
         reached = {**connection, "path": path}
-        if (await _settle("http", endpoint.address, reached))[1].health is Health.UP:
+        if (await _check_and_adapt_tls("http", endpoint.address, reached))[1].health is Health.UP:
             return Spoken("http", reached, well=True, heard=True)
     return spoken if answer.health is Health.FAILING else Spoken("tcp", endpoint.connection, heard=True)
 
 
 async def healthy_pages(address: str, connection: Connection, pages: Sequence[Json]) -> list[Json]:
-    """Those that answer as Actuator does when all is well. A login page may answer 200 at any path."""
+    """Returns the pages that answer as a healthy Actuator does. A status of 200 is not enough, since a login page may
+    give that at any path.
+    """
     nodes = (Node("", address, kind="http", connection=connection.over(page | IS_UP)) for page in pages)
     answers = await asyncio.gather(*(ask(probe_for("http"), node, DEADLINE, views=False) for node in nodes))
     return [page for page, answer in zip(pages, answers, strict=True) if answer.health is Health.UP]

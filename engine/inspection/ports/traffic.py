@@ -49,16 +49,18 @@ def is_auxiliary(port: int, *names: str, software: str = "") -> bool:
     `port` is the number inside a container. `names` are those of the port and of its Kubernetes Service.
     `software` is the name of the image or the program.
     """
-    return _signs(port, names, software) > 0
+    return _count_auxiliary_signs(port, names, software) > 0
 
 
 def preference(port: int, *names: str, software: str = "") -> tuple[int, bool]:
     """A sort key for the ports of one server: the one for clients comes first. Arguments as for `is_auxiliary`."""
-    return _signs(port, names, software), not kind_at(port)
+    return _count_auxiliary_signs(port, names, software), not kind_at(port)
 
 
-def _signs(port: int, names: Iterable[str], software: str) -> int:
-    """They are counted, because all names of `prometheus-server` have one."""
+def _count_auxiliary_signs(port: int, names: Iterable[str], software: str) -> int:
+    """Counts the signs that a port is not for clients. One sign is not enough to rank ports, since all names of
+    `prometheus-server` have one.
+    """
     of_managers = (manager.auxiliary_ports for _, manager in managers.REGISTRY)
     tables = (BY_SOFTWARE, *(kind.auxiliary_ports for _, kind in kinds.every()), *of_managers)
     known = {number for word in ("", *_words(software)) for table in tables for number in table.get(word, ())}
@@ -67,7 +69,7 @@ def _signs(port: int, names: Iterable[str], software: str) -> int:
 
 
 def _words(name: str) -> list[str]:
-    """`http-metrics`, `METRICS_PORT` and `metricsPort` have the word metrics."""
+    """Splits a name such as `http-metrics`, `METRICS_PORT` or `metricsPort` into lowercase words."""
     return [word.lower() for word in re.findall(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])", name)]
 
 

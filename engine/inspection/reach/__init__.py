@@ -45,7 +45,9 @@ class Route(NamedTuple):
 
 
 def find(route: Route, journeys: Sequence[Journey], path: str = "", *, follow_links: bool = True) -> Found:
-    """Tries `path` alone if there is one. Otherwise it tries the journeys, the pages and the health check."""
+    """Returns the request that best makes the application call the service. It tries only `path` if given, or else the
+    journeys, pages and health check.
+    """
     search = _Search(route)
     journeys = [journey for journey in journeys if not asks_only_for_health(journey.line)]
     with suppress(TimeoutError, EngineError, OSError):
@@ -93,22 +95,22 @@ class _Search:
 
     async def run(self, journeys: Sequence[Journey], given: str, follow_links: bool) -> None:
         if given:
-            await self._is_final(given, partial(self._play, pages.journey_of(given)), page=given)
+            await self._try_request(given, partial(self._play, pages.journey_of(given)), page=given)
             return
         if any(request.changes_data for journey in journeys for request in journey.requests):
             await self._add_page(follow_links)
             return
         for journey in journeys:
-            if await self._is_final("", partial(self._play, journey)):
+            if await self._try_request("", partial(self._play, journey)):
                 return
         for path in await self._pages(follow_links):
-            if await self._is_final(path, partial(self._play, pages.journey_of(path))):
+            if await self._try_request(path, partial(self._play, pages.journey_of(path))):
                 return
         if not journeys:
-            await self._is_final("", self._check_health, page=self._route.entry.connection.path)
+            await self._try_request("", self._check_health, page=self._route.entry.connection.path)
 
     async def _add_page(self, follow_links: bool) -> None:
-        """A journey that writes can't be tried. It may miss a web service whose pages other users open."""
+        """Looks for a page that calls the service, since a journey that writes can't be tried and may miss it."""
         if self._route.service.kind != "http" or self._traffic is None:
             return
         for path in await self._pages(follow_links):
@@ -128,8 +130,10 @@ class _Search:
     async def _check_health(self) -> bool:
         return not await asyncio.to_thread(checks.unreachable, self._route.entry)
 
-    async def _is_final(self, path: str, send: Callable[[], Awaitable[bool]], page: str = "") -> bool:
-        """Tries a request, and returns whether no other can do better. A health `page` stands for no user."""
+    async def _try_request(self, path: str, send: Callable[[], Awaitable[bool]], page: str = "") -> bool:
+        """Sends a request, records whether it reaches the service, and returns whether the search can stop. A health
+        `page` never counts as reaching it.
+        """
         if not await send():
             reach = Reach.FAILS
         elif asks_only_for_health(f"GET {page}"):
@@ -140,7 +144,9 @@ class _Search:
         return reach >= (Reach.CALLS if self._traffic else Reach.UNKNOWN)
 
     async def _measure(self, send: Callable[[], Awaitable[bool]]) -> Reach:
-        """Each request must cause traffic. Pauses of the same length show whether others cause it."""
+        """Returns whether each of a few requests causes traffic to the service. Pauses of the same length show whether
+        others cause it.
+        """
         if self._traffic is None:
             return Reach.CALLS if self._route.entry.name == self._route.service.name else Reach.UNKNOWN
         busy_pauses = 0

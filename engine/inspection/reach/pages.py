@@ -20,7 +20,7 @@ def journey_of(path: str) -> Journey:
 
 
 async def find(service: Target, *, follow_links: bool) -> list[str]:
-    """Returns no path if the front page fails, or redirects to another site."""
+    """Returns the front page and its safe links, or no path if the front page fails or redirects to another site."""
     sent: list[Sent] = []
     tried = await trial.perform(journey_of("/"), [service], listener=sent.append)
     if not (tried.ok and (answer := sent[-1].answer) and sent[-1].endpoint.origin == sent[0].endpoint.origin):

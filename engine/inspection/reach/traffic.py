@@ -26,11 +26,13 @@ class Traffic:
     """Traffic to `service` in the network namespaces of the processes `callers`. Raises OSError or EngineError."""
 
     def __init__(self, service: Target, callers: list[int]) -> None:
-        self._pids = {networks.number(pid): pid for pid in callers}.values()
+        self._pids = {networks.namespace_inode(pid): pid for pid in callers}.values()
         known = (address for node in service.nodes_and_entry for address in drivers.called_at(node))
         self._servers: set[tuple[bytes, int]] = set()
         for host, port in map(split_address, Destination.of(service.name, known).addresses):
-            hosts = {packed} if (packed := segments.packed(host)) else host_names.look_up(callers[0], host)
+            hosts = (
+                {packed} if (packed := segments.pack_address(host)) else host_names.look_up(callers[0], host)
+            )
             self._servers |= {(each, port) for each in (hosts | LOOPBACK if hosts & LOOPBACK else hosts)}
         self._sent: dict[bytes, int] = {}
 
@@ -42,13 +44,20 @@ class Traffic:
 
     def _sockets(self, pid: int) -> Iterator[tuple[bytes, int]]:
         connect = partial(netlink.connect, NETLINK_SOCK_DIAG)
-        kernel = networks.inside(f"/proc/{pid}/ns/net", connect) if networks.elsewhere(pid) else connect()
+        kernel = (
+            networks.inside(f"/proc/{pid}/ns/net", connect)
+            if networks.is_in_other_network(pid)
+            else connect()
+        )
         with closing(kernel):
             for family, size in ((socket.AF_INET, 4), (socket.AF_INET6, 16)):
                 query = _QUERY.pack(family, socket.IPPROTO_TCP, 1 << (INET_DIAG_INFO - 1), ALL_BUT_LISTENING)
                 for answer in netlink.ask(kernel, netlink.message(SOCK_DIAG_BY_FAMILY, netlink.DUMP, query)):
                     own_port, port, own, other, cookie = _SOCKET.unpack_from(answer)
-                    ends = {(segments.plain(own[:size]), own_port), (segments.plain(other[:size]), port)}
+                    ends = {
+                        (segments.unmap_ipv4(own[:size]), own_port),
+                        (segments.unmap_ipv4(other[:size]), port),
+                    }
                     if ends & self._servers:
                         info = netlink.attributes(answer[_SOCKET.size :]).get(INET_DIAG_INFO, b"")
                         yield cookie, _INFO.unpack_from(info)[0] if len(info) >= _INFO.size else 0

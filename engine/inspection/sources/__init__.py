@@ -25,7 +25,7 @@ class Source(ABC):
 
     @abstractmethod
     def endpoints(self) -> Iterable[Endpoint]:
-        """Raises EngineError where there is no such source, or it does not answer."""
+        """Returns the ports that this source knows. Raises EngineError if it is missing or doesn't answer."""
 
 
 @dataclass(frozen=True)
@@ -45,22 +45,27 @@ def search(deadline: float = DEADLINE) -> list[Searched]:
     end = time.monotonic() + deadline
     answers: dict[type[Source], SimpleQueue[Searched]] = {}
     for _, source in sorted(REGISTRY, key=lambda member: member[1].rank):
-        answers[source] = _begin(source())
-    return [_answer(answer, end) or _late(source, deadline) for source, answer in answers.items()]
+        answers[source] = _ask_in_background(source())
+    return [
+        _wait_for_answer(answer, end) or _timeout_result(source, deadline)
+        for source, answer in answers.items()
+    ]
 
 
 def ask(source: Source, deadline: float) -> Searched:
     """Asks one source, and gives it up if it takes too long."""
-    return _answer(_begin(source), time.monotonic() + deadline) or _late(type(source), deadline)
+    return _wait_for_answer(_ask_in_background(source), time.monotonic() + deadline) or _timeout_result(
+        type(source), deadline
+    )
 
 
-def _begin(source: Source) -> "SimpleQueue[Searched]":
+def _ask_in_background(source: Source) -> "SimpleQueue[Searched]":
     answer: SimpleQueue[Searched] = SimpleQueue()
     threading.Thread(target=_ask, args=(source, answer), name="discovery", daemon=True).start()
     return answer
 
 
-def _late(source: type[Source], deadline: float) -> Searched:
+def _timeout_result(source: type[Source], deadline: float) -> Searched:
     return Searched(source, problem=f"No answer within {seconds(deadline)}.")
 
 
@@ -74,7 +79,7 @@ def _ask(asked: Source, answer: "SimpleQueue[Searched]") -> None:
         answer.put(Searched(source, problem=f"{type(error).__name__}: {error}"))
 
 
-def _answer(answer: "SimpleQueue[Searched]", end: float) -> Searched | None:
+def _wait_for_answer(answer: "SimpleQueue[Searched]", end: float) -> Searched | None:
     try:
         return answer.get(timeout=max(0.01, end - time.monotonic()))
     except Empty:

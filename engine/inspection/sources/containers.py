@@ -46,24 +46,30 @@ class Containers(Source):
         if parts.scheme == "unix" and not Path(parts.path).exists():
             raise Unreachable(f"Not found at {parts.path}.")
         with docker.engine(url, DEADLINE) as api:
-            foreign = [_inspected(api, found) for found in docker.listed(api) if not docker.is_own(found)]
+            foreign = [
+                _add_details(api, found)
+                for found in docker.list_containers(api)
+                if not docker.is_part_of_chaosboard(found)
+            ]
         reach = docker_reach.Reach(url)
         return [
             one.on_backend("docker", backend) for container in foreign for one in _endpoints(container, reach)
         ]
 
 
-def _inspected(api: Any, container: Json) -> Json:
-    """With its environment and all ports: the engine lists none in an internal network, and none that is not exposed."""
+def _add_details(api: Any, container: Json) -> Json:
+    """Returns the container with its environment and all its ports. The engine lists no port that is unexposed or in an
+    internal network.
+    """
     if not (attrs := docker.inspect(api, container["Id"])):
         return container
     exposed = [text.partition("/") for text in attrs["Config"].get("ExposedPorts") or {}]
     ports = {int(port) for port, _, protocol in exposed if port.isdecimal() and protocol in ("tcp", "")}
     seen: Json = {}  # what only the host of the container knows
-    if docker.is_here(attrs["Id"], pid := attrs["State"]["Pid"]):
+    if docker.is_on_this_host(attrs["Id"], pid := attrs["State"]["Pid"]):
         with suppress(Unreachable):  # it has just ended
             pids = [process["pid"] for process in tree(pid)]
-            seen = {"Listens": networks.listening(pids, pid), "Calls": callers.calls_of(pids, pid)}
+            seen = {"Listens": networks.listening_ports(pids, pid), "Calls": callers.calls_of(pids, pid)}
             seen["Pids"] = pids
             seen["Routes"] = next(filter(None, map(routes_of, pids)), {})
             seen["Spring"] = next((b for b in map(spring.of_process, pids) if b != spring.Boot()), None)
@@ -85,7 +91,7 @@ def _endpoints(container: Any, reach: docker_reach.Reach) -> Iterator[Endpoint]:
     programs = {image, *(Path(word).name for word in words)}
     name_in_swarm = labels.get(SWARM_SERVICE, "")
     group = (
-        f"{project}/{_family(service, container, kind)}"
+        f"{project}/{_cluster_key(service, container, kind)}"
         if service
         else likeness(image, (name_in_swarm or name,))
     )
@@ -107,7 +113,7 @@ def _endpoints(container: Any, reach: docker_reach.Reach) -> Iterator[Endpoint]:
         calls = member.calls | hosts | _calls(container)
         yield replace(member, kind=WORKER, calls=calls, selector={"docker": selector} if service else {})
         return
-    if kinds.of(kind).meshed:
+    if kinds.facts_of(kind).meshed:
         member = replace(member, calls=member.calls | _calls(container))
     if service and kind in ("", "http") and image not in OBSERVERS:
         found = dependencies(environment, words).items()
@@ -146,7 +152,9 @@ def _endpoints(container: Any, reach: docker_reach.Reach) -> Iterator[Endpoint]:
 
 
 def _is_worker(container: Json, kind: str, words: list[str]) -> bool:
-    """A worker often shares the image of a web server, and so exposes a port on which it doesn't listen."""
+    """Returns whether the container serves no port. An exposed port is no proof, since a worker often shares a web
+    server's image.
+    """
     ports = docker_reach.tcp_ports(container)
     if container.get("Listens") or any(port.get("PublicPort") for port in ports):
         return False
@@ -157,27 +165,31 @@ def _is_worker(container: Json, kind: str, words: list[str]) -> bool:
 
 
 def _calls(container: Json) -> set[str]:
-    """Where it is connected to. Its gateway is this host."""
+    """Returns the addresses that the container is connected to, with its gateway as 127.0.0.1."""
     gateways = {network.get("Gateway") for network in container["NetworkSettings"]["Networks"].values()}
     ends = (call.rpartition(":") for call in container.get("Calls", ()))
     return {f"{'127.0.0.1' if host in gateways else host}:{port}" for host, _, port in ends}
 
 
-def _family(service: str, container: Json, kind: str) -> str:
-    """The same text for the compose services of one cluster. Members of a database differ in their commands."""
+def _cluster_key(service: str, container: Json, kind: str) -> str:
+    """Returns a key that is the same for the compose services of one cluster. It ignores a database's command, which
+    differs between members.
+    """
     image = stem(image_name(container["Image"]))  # compose names one that it builds after its service
     return f"{stem(service)} {likeness(image, (container['Command'] if kind in ('', 'http') else kind,))}"
 
 
 def _addresses(container: Any, reach: docker_reach.Reach) -> list[tuple[str, int]]:
-    """Where its TCP ports are reached, each with its number inside: the published ones, and the others in reach.
+    """Returns the address and inner number of each TCP port of the container that is published or in reach.
 
     In a container, chaosboard prefers direct addresses: the engine may publish ports on another host.
     """
     exposed = sorted({port["PrivatePort"] for port in docker_reach.tcp_ports(container)})
-    published = [(address, port) for port in exposed for address in reach.published(container, port)[:1]]
+    published = [
+        (address, port) for port in exposed for address in reach.published_addresses(container, port)[:1]
+    ]
     if published and not reach.inside:
-        rest = [port for port in exposed if not reach.published(container, port)]
+        rest = [port for port in exposed if not reach.published_addresses(container, port)]
         return [
             *published,
             *((address, port) for port in rest for address in reach.direct(container, port)[:1]),
@@ -185,6 +197,6 @@ def _addresses(container: Any, reach: docker_reach.Reach) -> list[tuple[str, int
     ports = [
         port
         for port in exposed
-        if not published or reach.published(container, port) or reach.direct(container, port)
+        if not published or reach.published_addresses(container, port) or reach.direct(container, port)
     ]
     return [(address, port) for port in ports for address in reach.addresses(container, port)[:1]]

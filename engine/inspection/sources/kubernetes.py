@@ -21,8 +21,8 @@ from engine.inspection.sources import Source
 from engine.inspection.sources.processes import BALANCERS
 from engine.inspection.workloads import connections, owners
 from engine.inspection.workloads.cluster import Cluster, as_field
-from engine.inspection.workloads.links import Member, linked
-from engine.inspection.workloads.services import Names, Service, bracketed
+from engine.inspection.workloads.links import Member, link_endpoints
+from engine.inspection.workloads.services import Names, Service, bracket_ipv6
 from engine.inspection.workloads.variables import Reader, Reference, Settings, references
 from engine.wire import agent
 
@@ -46,38 +46,39 @@ class Kubernetes(Source):
             raise Unreachable("No kubeconfig file.")
         backend = backends.pin("kubernetes", {})
         cluster = Cluster(self._namespace, self._is_patient, **backend)
-        living = [pod for pod in cluster.every("pods") if not pods.ending(pod)]
+        living = [pod for pod in cluster.every("pods") if not pods.is_ending(pod)]
         self.is_denied = not living and bool(cluster.problem)
         workloads = [
-            (kind, workload, sorted(own, key=pods.order))
+            (kind, workload, sorted(own, key=pods.sort_key))
             for kind, workload, own in (*_workloads(cluster, living), *owners.of_operators(living))
-            if not pods.why_not_foreign(own)
+            if not pods.why_protected(own)
         ]
         running = [pod for _, _, own in workloads for pod in own]
         agents = agent.present() if running else set()
         with ThreadPoolExecutor(1) as pool:
-            peers = pool.submit(connections.seen, running, agents)
+            peers = pool.submit(connections.calls_by_pod, running, agents)
             names = self.names = Names(Service.read(as_field(item)) for item in cluster.every("services"))
             cluster.load(_references(running))
         environments = _Environments(Reader(cluster.data), names)
         members = []
         for kind, workload, own in workloads:
-            found = _selecting(kind, workload, own, living, names)
+            found = _selector_fields(kind, workload, own, living, names)
             found = found and found | _way_inside(own, agents)
             for index, pod in enumerate(own):
                 member = _member(kind, workload, index, pod, environments, found)
                 members.append(replace(member, peers=peers.result().get(pod["metadata"]["uid"], ())))
         self.problem = f"{cluster.problem} {environments.reader.problem}".strip()
-        endpoints = linked(members, names, by_name=client.IN_CLUSTER in os.environ)
+        endpoints = link_endpoints(members, names, by_name=client.IN_CLUSTER in os.environ)
         return [
-            endpoint.on_backend("kubernetes", backend) for endpoint in owners.joined(endpoints, living, names)
+            endpoint.on_backend("kubernetes", backend)
+            for endpoint in owners.join_controllers(endpoints, living, names)
         ]
 
 
 def _workloads(
     cluster: Cluster, living: list[answers.Object]
 ) -> Iterator[tuple[str, answers.Object, list[answers.Object]]]:
-    """Each with its kind and its pods."""
+    """Yields the kind, the object and the pods of each workload."""
     running: dict[str, list[answers.Object]] = {}
     for pod in living:
         running.setdefault(pod["metadata"]["namespace"], []).append(pod)
@@ -86,12 +87,12 @@ def _workloads(
             own = [
                 pod
                 for pod in running.get(workload["metadata"]["namespace"], ())
-                if pods.picks(workload["spec"]["selector"], pod["metadata"].get("labels") or {})
+                if pods.matches_labels(workload["spec"]["selector"], pod["metadata"].get("labels") or {})
             ]
             yield kind, workload, own
 
 
-def _selecting(
+def _selector_fields(
     kind: str, workload: answers.Object, own: list[answers.Object], living: list[answers.Object], names: Names
 ) -> Json:
     """Returns the fields of the selector that find the pods again, or none if no labels tell them from others."""
@@ -103,9 +104,11 @@ def _selecting(
 
 
 def _own_containers(pod: answers.Object) -> list[answers.Object]:
-    main = containers.application(pod)
+    main = containers.target_container(pod)
     return [
-        c for c in pod["spec"]["containers"] if c["name"] == main or not containers.is_injected(c["name"])
+        c
+        for c in pod["spec"]["containers"]
+        if c["name"] == main or not containers.is_injected_sidecar(c["name"])
     ]
 
 
@@ -128,13 +131,13 @@ def _way_inside(own: list[answers.Object], agents: Collection[str]) -> Json:
 
 @dataclass
 class _Environments:
-    """The pods of a workload mostly have the same, which is read once."""
+    """Reads the settings of containers, once for all pods that have the same."""
 
     reader: Reader
     names: Names
     known: dict[str, Settings] = field(default_factory=dict)
 
-    def of(self, container: answers.Object, namespace: str) -> Settings:
+    def settings_of(self, container: answers.Object, namespace: str) -> Settings:
         key = json.dumps([namespace, *map(container.get, ("env", "envFrom", "command", "args"))])
         if key not in self.known:
             self.known[key] = self.reader.settings(Field(container), namespace, self.names.links(namespace))
@@ -158,15 +161,15 @@ def _member(
     named: Json = {"pod": member}
     if kind == "deployment":  # whose pods get new names
         named = {"workload": f"{kind}/{name}", "index": index}
-    host, main = bracketed(status.get("podIP", "")) or member, containers.application(pod)
-    settings = {c["name"]: environments.of(c, namespace) for c in _own_containers(pod)}
-    served = _served(pod, environments.names.selecting(namespace, labels))
+    host, main = bracket_ipv6(status.get("podIP", "")) or member, containers.target_container(pod)
+    settings = {c["name"]: environments.settings_of(c, namespace) for c in _own_containers(pod)}
+    served = _served_ports(pod, environments.names.selecting(namespace, labels))
     endpoints = []
     for container, port in served:
         own = settings[container["name"]]
         words, image = own.words, image_name(container.get("image", ""))
         names = (
-            _declared(container, port).get("name", ""),
+            _port_declaration(container, port).get("name", ""),
             port_names(words, own.environment).get(port, ""),
             "" if container["name"] == main else container["name"],
         )
@@ -191,42 +194,44 @@ def _member(
             logins=logins(own.environment),
         )
         endpoints.append(endpoint)
-    probed = {port: _as_written(container, workload) for container, port in served}
+    probed = {port: _ports_and_probe(container, workload) for container, port in served}
     return Member(
         namespace, labels, endpoints, probed, list(settings.values()), node_ip=status.get("hostIP", "")
     )
 
 
-def _served(pod: answers.Object, fronts: list[Service]) -> list[tuple[answers.Object, int]]:
-    """Its ports, each with its container. Without declared ones, those that Services lead to; else 0."""
+def _served_ports(pod: answers.Object, fronts: list[Service]) -> list[tuple[answers.Object, int]]:
+    """Returns the pod's TCP ports with their containers: the declared ones, or else those that Services lead to, or else
+    0.
+    """
     own = _own_containers(pod)
     declared = [
         (container, port)
         for container in own
         for port in containers.ports(container)
-        if _declared(container, port).get("protocol", "TCP") == "TCP"
+        if _port_declaration(container, port).get("protocol", "TCP") == "TCP"
     ]
-    main = next(container for container in own if container["name"] == containers.application(pod))
+    main = next(container for container in own if container["name"] == containers.target_container(pod))
     targets = {int(port.target) for service in fronts for port in service.ports if port.target.isdecimal()}
     undeclared = set() if main.get("ports") else targets - {port for _, port in declared}
     return [*declared, *((main, port) for port in sorted(undeclared))] or [(main, 0)]
 
 
-def _as_written(container: answers.Object, workload: answers.Object) -> Field:
-    """Its ports and its readiness probe. The probe is the workload's, since Istio changes that of the pod."""
+def _ports_and_probe(container: answers.Object, workload: answers.Object) -> Field:
+    """Returns a container's ports and readiness probe. The probe is the workload's, since Istio changes that of the pod."""
     written = (workload["spec"]["template"].get("spec") or {}).get("containers") or ()
     own = next((one for one in written if one["name"] == container["name"]), container)
     return as_field({"ports": container.get("ports"), "readinessProbe": own.get("readinessProbe")})
 
 
 def _is_worker(container: answers.Object, words: list[str], kind: str) -> bool:
-    """Of a container that declares no port. A known server, or one that Kubernetes connects to, has one all the same."""
+    """Returns whether a container has no port: it declares none, has no network probe, and is no known server."""
     probes = [container.get(f"{name}Probe") or {} for name in ("readiness", "liveness", "startup")]
     asked = any(way in probe for probe in probes for way in ("httpGet", "tcpSocket", "grpc"))
     return not asked and not container.get("ports") and (not kind or workers.is_named_worker(words))
 
 
-def _declared(container: answers.Object, port: int) -> answers.Object:
-    """What a container says of a port; of TCP where it has the same number for UDP."""
+def _port_declaration(container: answers.Object, port: int) -> answers.Object:
+    """Returns the container's entry for a port, the one for TCP if it also has one for UDP."""
     entries = [entry for entry in container.get("ports") or [] if entry["containerPort"] == port]
     return min(entries, key=lambda entry: entry.get("protocol", "TCP") != "TCP", default={})

@@ -33,7 +33,7 @@ from engine.inspection.endpoint import Endpoint
 from engine.inspection.grouping.replication import replication_calls
 from engine.inspection.ports.traffic import port_names
 from engine.inspection.sources import Source
-from engine.target import WORKER, identity, split_address
+from engine.target import WORKER, normalize_address, split_address
 
 PORTS = "CHAOSBOARD_DISCOVERY_PORTS"  # in the environment: the ports of this host that discovery asks; all if not set
 UNOFFERED = {  # programs that belong to the host rather than to a service on it
@@ -84,19 +84,19 @@ class Processes(Source):
     rank: ClassVar[int] = 2
 
     def endpoints(self) -> Iterable[Endpoint]:
-        servers = [server for server in listening.servers() if _offered(server)]
+        servers = [server for server in listening.servers() if _is_offered(server)]
         clients = [caller for caller in callers.callers() if _may_be_worker(caller)]
         asked = [server for server in servers if any(may_ask(split_address(at)[1]) for at in server.listens)]
-        on_sockets = _socket_calls.among(asked, clients, lambda server: server.program not in UNOFFERED)
+        on_sockets = _socket_calls.find_calls(asked, clients, lambda server: server.program not in UNOFFERED)
         portless = {pid: listening.of_process(pid) for called in on_sockets.values() for pid in called}
         portless = {pid: server for pid, server in portless.items() if all(s.pid != pid for s in servers)}
         portless |= {client.pid: client for client in clients}
         units = _units([*(server.pid for server in servers), *portless])
         endpoints = [
             *(endpoint for server in servers for endpoint in _endpoints(server, units.get(server.pid))),
-            *(_worker(each, units.get(pid)) for pid, each in portless.items()),
+            *(_worker_endpoint(each, units.get(pid)) for pid, each in portless.items()),
         ]
-        return [_socket_calls.added(_with_variables(endpoint), on_sockets) for endpoint in endpoints]
+        return [_socket_calls.add_calls(_with_variables(endpoint), on_sockets) for endpoint in endpoints]
 
 
 def of_server(pid: int, addresses: Sequence[str]) -> list[Endpoint]:
@@ -105,12 +105,16 @@ def of_server(pid: int, addresses: Sequence[str]) -> list[Endpoint]:
     if not server.words or server.program in UNOFFERED:
         return []
     unit = _units([pid]).get(pid)
-    return list(_endpoints(server, unit, lambda port: True)) if addresses else [_worker(server, unit)]
+    return (
+        list(_endpoints(server, unit, lambda port: True)) if addresses else [_worker_endpoint(server, unit)]
+    )
 
 
 def endpoints_of_all_servers() -> list[Endpoint]:
-    """For matching the members of a cluster. They were named, so PORTS does not apply."""
-    servers = [server for server in listening.servers() if _offered(server)]
+    """Returns the endpoints of all local servers, for matching a cluster's members. These were named, so PORTS doesn't
+    apply.
+    """
+    servers = [server for server in listening.servers() if _is_offered(server)]
     units = _units(server.pid for server in servers)
     return [e for server in servers for e in _endpoints(server, units.get(server.pid), lambda port: True)]
 
@@ -123,8 +127,10 @@ def of_worker(pid: int) -> list[Endpoint]:
     return []
 
 
-def _offered(server: Server) -> bool:
-    """Not what belongs to the host. A process that may not be seen is left alone, unless its port tells what it is."""
+def _is_offered(server: Server) -> bool:
+    """Returns whether discovery lists the server. The host's own daemons are left out, and so is another user's process
+    at an unknown port.
+    """
     if server.pid:
         return server.program not in UNOFFERED
     return any(kind_at(split_address(address)[1]) for address in server.listens)
@@ -133,10 +139,12 @@ def _offered(server: Server) -> bool:
 def _endpoints(
     server: Server, unit: Unit | None, is_wanted: Callable[[int], bool] | None = None
 ) -> Iterator[Endpoint]:
-    boot = _boot(server)
-    calls = frozenset() if server.program in OBSERVERS else frozenset(server.calls | _configured(server))
-    calls |= _calls_of(boot)
-    folder, environment = _surroundings(server.pid)
+    boot = _spring_settings(server)
+    calls = (
+        frozenset() if server.program in OBSERVERS else frozenset(server.calls | _configured_backends(server))
+    )
+    calls |= _calls_in_spring_settings(boot)
+    folder, environment = _cwd_and_environment(server.pid)
     name = boot.name or _unit_name(unit) or _program_name(server, boot, folder, environment)
     named, routes = port_names(server.words, environment), routes_of(server.pid) if server.pid else {}
     named |= boot.port_names()
@@ -163,48 +171,52 @@ def _endpoints(
                 logins=logins(environment),
                 route=routes.get(port),
                 sockets=sockets,
-                follows=_follows(server, kind),
+                follows=_replication_sources(server, kind),
                 health_pages=boot.health_pages(port, reached),
             )
 
 
-def _boot(server: Server) -> spring.Boot:
+def _spring_settings(server: Server) -> spring.Boot:
     return spring.of_process(server.pid) if server.program == "java" else spring.Boot()
 
 
 def _program_name(server: Server, boot: spring.Boot, folder: str, environment: dict[str, str]) -> str:
-    built_as = boot.built_as or (own_code.launched(server.pid) if server.program == "java" else "")
+    built_as = boot.built_as or (own_code.launched_jar_name(server.pid) if server.program == "java" else "")
     return service_name(server.program, server.words, folder, environment, built_as)
 
 
-def _calls_of(boot: spring.Boot) -> frozenset[str]:
-    """A pool may open its first connection only for the first request."""
+def _calls_in_spring_settings(boot: spring.Boot) -> frozenset[str]:
+    """Returns the addresses that Spring Boot's settings name, since a pool may connect only at the first request."""
     hosts = (("127.0.0.1" if host == "localhost" else host, port) for host, port in boot.calls)
-    return frozenset(listening.reached(host, port) for host, port in hosts if may_ask(port))
+    return frozenset(listening.reachable_address(host, port) for host, port in hosts if may_ask(port))
 
 
 def _with_variables(endpoint: Endpoint) -> Endpoint:
-    """Only an application counts: a database or balancer may have inherited the variables from a shell."""
+    """Adds the dependencies that an application's variables name. A database or balancer gets none: it may have inherited
+    them from a shell.
+    """
     is_application = endpoint.kind in ("", "http", WORKER) and not endpoint.balances
     if not (endpoint.noun and is_application) or endpoint.program in OBSERVERS:
         return endpoint
     pid, own_names = int(endpoint.member), ("localhost", socket.gethostname().lower())
     configured: dict[str, Json] = {}
-    for named, login in dependencies(_surroundings(pid)[1], listening.of_process(pid).words).items():
+    for named, login in dependencies(_cwd_and_environment(pid)[1], listening.of_process(pid).words).items():
         host = "127.0.0.1" if named.host in own_names else named.host.strip("[]")
         with suppress(ValueError):  # it has no port
-            configured |= dict.fromkeys(_with_loopback([listening.reached(host, named.port)]), login)
+            configured |= dict.fromkeys(
+                _with_loopback([listening.reachable_address(host, named.port)]), login
+            )
     return replace(endpoint, configured=configured)
 
 
-def _follows(server: Server, kind: str) -> frozenset[str]:
-    if not (server.calls and kinds.of(kind).replicator):
+def _replication_sources(server: Server, kind: str) -> frozenset[str]:
+    if not (server.calls and kinds.facts_of(kind).replicator):
         return frozenset()
     return _with_loopback(replication_calls(kind, [server.pid, *processes.descendants(server.pid)]))
 
 
 def _with_loopback(calls: Collection[str]) -> frozenset[str]:
-    """A server that listens on all interfaces is known by 127.0.0.1, whichever local address was called."""
+    """Adds 127.0.0.1 for each local address whose server listens on all interfaces, since discovery lists it there."""
     ends = [split_address(call) for call in calls]
     local = set(filter(processes.is_local, {host for host, _ in ends}))
     aliases = (
@@ -226,9 +238,9 @@ def _calls(caller: Server) -> frozenset[str]:
     return frozenset(call for call in caller.calls if may_ask(split_address(call)[1]))
 
 
-def _worker(caller: Server, unit: Unit | None) -> Endpoint:
-    boot = _boot(caller)
-    named = _program_name(caller, boot, *_surroundings(caller.pid))
+def _worker_endpoint(caller: Server, unit: Unit | None) -> Endpoint:
+    boot = _spring_settings(caller)
+    named = _program_name(caller, boot, *_cwd_and_environment(caller.pid))
     name = boot.name or _unit_name(unit) or workers.worker_name(named, caller.words)
     match = workers.lasting_part(caller.words)
     return Endpoint(
@@ -239,26 +251,26 @@ def _worker(caller: Server, unit: Unit | None) -> Endpoint:
         noun="pid",
         program=caller.program.partition(" ")[0].partition(":")[0].lstrip("["),  # without its title
         kind=WORKER,
-        driver=_unit_driver(unit) if unit else {"process": _found_by(caller.pid, match)},
-        calls=_calls(caller) | _calls_of(boot),
+        driver=_unit_driver(unit) if unit else {"process": _process_driver_parameters(caller.pid, match)},
+        calls=_calls(caller) | _calls_in_spring_settings(boot),
     )
 
 
-def _found_by(pid: int, match: str) -> Json:
-    """Its command line outlasts a restart of the host, but only counts where no other process has it.
+def _process_driver_parameters(pid: int, match: str) -> Json:
+    """Returns how the process driver finds a worker: by pm2's pid file, by a unique command line, or else by its pid.
 
     Under pm2, a process gets its command line only after its start, so pm2's pid file finds it sooner.
     """
     with suppress(EngineError):
         if (app := pm2.find(pid, None)) and not app.wrapped:
             return {"pid_file": app.pid_files[0]}
-    pids = processes.matching(match) if match else []
+    pids = processes.find_by_command_line(match) if match else []
     alone = pid in pids and all(other == pid or pid in processes.ancestors(other) for other in pids)
     # A bare program, such as `python3`, would soon match others too.
     return {"match": match} if alone and re.search(r"[ :]\S", match) else {"pid": pid}
 
 
-def _surroundings(pid: int) -> tuple[str, dict[str, str]]:
+def _cwd_and_environment(pid: int) -> tuple[str, dict[str, str]]:
     """The working directory and the environment of a process; empty where they may not be read."""
     with suppress(psutil.Error, OSError):
         if pid:
@@ -274,7 +286,7 @@ def _unit_name(unit: Unit | None) -> str:
 
 
 def may_ask(port: int) -> bool:
-    """Whether the settings allow it: PORTS is a list such as `5432,8000-8099`, or not set."""
+    """Returns whether discovery may connect to the port, by the list in PORTS, such as `5432,8000-8099`."""
     return is_among(port, os.environ.get(PORTS, "1-65535") or "0")
 
 
@@ -298,7 +310,7 @@ def _units(pids: Iterable[int]) -> dict[int, Unit]:
     return {pid: unit for pid, unit in main.items() if inside.get(pid) == unit}
 
 
-def _configured(server: Server) -> set[str]:
+def _configured_backends(server: Server) -> set[str]:
     """The addresses in the configuration of a balancer: its connections to idle servers last only for moments."""
     if server.program not in BALANCERS:
         return set()
@@ -309,7 +321,7 @@ def _configured(server: Server) -> set[str]:
         with suppress(OSError), path.open(errors="replace") as file:
             addresses.update(ADDRESS.findall(file.read(MAX_CONFIGURATION)))
     addresses.update(ADDRESS.findall(" ".join(backends_of(server.pid))))
-    return {identity(address) for address in addresses} - set(server.listens)
+    return {normalize_address(address) for address in addresses} - set(server.listens)
 
 
 def _named_files(server: Server) -> list[Path]:

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from engine.drivers.kubernetes import answers, api, pods
 from engine.errors import Refused, Unreachable
 from engine.formats.text import join
-from engine.inspection.formats.reading import Field, listed
+from engine.inspection.formats.reading import Field, join_names
 from engine.inspection.workloads import variables
 from engine.inspection.workloads.variables import Reference
 
@@ -24,7 +24,7 @@ LOSSES = {
 
 
 def allowed_namespaces() -> list[str]:
-    """Returns none if all are allowed."""
+    """Returns the namespaces that discovery may read, or [] if it may read all."""
     return [name for text in os.environ.get(NAMESPACES, "").split(",") if (name := text.strip())]
 
 
@@ -40,7 +40,7 @@ class Cluster:
         self._unread: set[str] = set()
 
     def every(self, resource: str) -> list[answers.Object]:
-        """Raises Unreachable."""
+        """Lists all objects of a resource in the allowed namespaces. Raises Unreachable."""
         with ThreadPoolExecutor(MAX_PARALLEL) as pool:
             lists = pool.map(lambda namespace: self._list(resource, namespace), self._namespaces or [""])
         return [i for items in lists for i in items if not pods.why_not_namespace(i["metadata"]["namespace"])]
@@ -80,7 +80,7 @@ class Cluster:
         by_loss: dict[tuple[str, str], list[str]] = {}
         for (verb, resource), namespaces in self._denied.items():
             loss = LOSSES.get(resource, "Services are missing")
-            by_loss.setdefault((loss, _where(namespaces)), []).append(f"{verb} {resource}")
+            by_loss.setdefault((loss, _describe_namespaces(namespaces)), []).append(f"{verb} {resource}")
         notes = [
             f"{loss}: the credentials may not {join(sorted(rights))} {where}."
             for (loss, where), rights in by_loss.items()
@@ -91,17 +91,19 @@ class Cluster:
             narrow = f", or name your namespaces in {NAMESPACES}" if is_everywhere else ""
             notes.append(f"Grant the rights of {join(sorted(roles))}{narrow}.")
         if self._unread:
-            notes.append(f"Dependencies may be missing: reading {listed(sorted(self._unread))} timed out.")
+            notes.append(
+                f"Dependencies may be missing: reading {join_names(sorted(self._unread))} timed out."
+            )
         return " ".join(notes)
 
 
-def _where(namespaces: Collection[str]) -> str:
+def _describe_namespaces(namespaces: Collection[str]) -> str:
     if "" in namespaces:
         return "in all namespaces"
     noun = "namespaces" if len(namespaces) > 1 else "namespace"
-    return f"in {noun} {listed(sorted(namespaces))}"
+    return f"in {noun} {join_names(sorted(namespaces))}"
 
 
 def as_field(item: answers.Object) -> Field:
-    """With its numbers as texts, as in a manifest."""
+    """Returns an API object as a Field, with its numbers as texts as in a manifest."""
     return Field(json.loads(json.dumps(item), parse_int=str, parse_float=str))

@@ -14,15 +14,19 @@ from engine.wire import agent
 MAX_PARALLEL = 32  # agents that are asked at once
 
 
-def seen(running: Sequence[kubernetes_answers.Object], agents: Collection[str]) -> dict[str, list[str]]:
-    """By the uid of each pod. Only the application's container counts, since a mesh's proxy calls its control plane."""
+def calls_by_pod(
+    running: Sequence[kubernetes_answers.Object], agents: Collection[str]
+) -> dict[str, list[str]]:
+    """Returns the addresses that each pod calls, by its uid. Only the application's container counts, since a mesh's
+    proxy calls its control plane.
+    """
     ids: dict[str, dict[str, str]] = {}  # by agent, or "" for this host: the uid of the pod of each container
     for pod in running:
-        if id := containers.running_id(pod, containers.application(pod)):
+        if id := containers.running_id(pod, containers.target_container(pod)):
             machine = pod["spec"].get("nodeName", "")
             ids.setdefault(machine if machine in agents else "", {})[id] = pod["metadata"]["uid"]
     with ThreadPoolExecutor(MAX_PARALLEL) as pool:
-        answers = list(pool.map(_calls, ids, map(list, ids.values())))
+        answers = list(pool.map(_calls_on_machine, ids, map(list, ids.values())))
     return {
         uids[id]: calls
         for uids, answer in zip(ids.values(), answers, strict=True)
@@ -31,7 +35,7 @@ def seen(running: Sequence[kubernetes_answers.Object], agents: Collection[str]) 
     }
 
 
-def _calls(machine: str, ids: list[str]) -> dict[str, list[str]]:
+def _calls_on_machine(machine: str, ids: list[str]) -> dict[str, list[str]]:
     if not machine:
         return container_calls.calls(ids) if sys.platform == "linux" else {}
     message: Message = {"do": "calls", "containers": ids}

@@ -37,7 +37,9 @@ _PORT_IN_DSN = re.compile(r"(?:^|[\s;])port=(\d+)", re.IGNORECASE)
 
 
 class Named(NamedTuple):
-    """`port` is 0 and `kind` "" where the setting doesn't say. Unless it `is_sure`, it only looks like an address."""
+    """A host that a setting names. `port` is 0 and `kind` "" if it doesn't say. Unless `is_sure`, the value only looks
+    like an address.
+    """
 
     host: str
     port: int = 0
@@ -45,61 +47,67 @@ class Named(NamedTuple):
     is_sure: bool = True
 
 
-def named(environment: Mapping[str, str], words: Iterable[str]) -> set[Named]:
+def named_hosts(environment: Mapping[str, str], words: Iterable[str]) -> set[Named]:
     words = list(words)
     settings = {name.lstrip("-"): value for name, value in options_in(words)} | dict(environment)
     own = {name: value for name, value in settings.items() if _is_of_callers(name, value)}
     arguments = (word for word in words if not word.startswith("-") and word not in own.values())
-    found = {host for word in arguments for host in _in_urls(word)}
+    found = {host for word in arguments for host in _hosts_in_urls(word)}
     for name, value in settings.items():
         if name not in own:
-            found.update(_in_setting(name, value.strip(), settings))
+            found.update(_hosts_in_setting(name, value.strip(), settings))
     return found
 
 
 def _is_of_callers(name: str, value: str) -> bool:
-    """The URL of a data store is a dependency under any name, such as DATABASE_PUBLIC_URL."""
-    is_store = any(host.kind not in ("", "http", "grpc", "tcp") for host in _in_urls(value))
+    """Returns whether a setting says where or by whom the application is reached. A store's URL never does, even in
+    DATABASE_PUBLIC_URL.
+    """
+    is_store = any(host.kind not in ("", "http", "grpc", "tcp") for host in _hosts_in_urls(value))
     return not is_store and bool(_NAMES_CALLER.search(secrets.snake_case(name)))
 
 
 def _is_login(name: str) -> bool:
-    """The last word decides: TOKEN_SERVICE and SESSION_REDIS name hosts, and so does REDIS_HOST_SESSION."""
+    """Returns whether a setting holds a user or a secret, by its last word: TOKEN_SERVICE and REDIS_HOST_SESSION name
+    hosts.
+    """
     words = secrets.snake_case(name)
     last = words.rpartition("_")[2]
     is_secret = secrets.is_secret_parameter(last, "") and not _NAMES_HOST.search(last)
     return last.endswith(("user", "username")) or (is_secret and not _ALSO_SERVICE.search(words))
 
 
-def _in_setting(name: str, value: str, settings: Mapping[str, str]) -> Iterator[Named]:
+def _hosts_in_setting(name: str, value: str, settings: Mapping[str, str]) -> Iterator[Named]:
     if "://" in value:
-        yield from _in_urls(value)
+        yield from _hosts_in_urls(value)
     elif dsn := _IN_DSN.search(value):
         port = _PORT_IN_DSN.search(value)
-        yield from _in_list(re.sub(r",(?=\d+$)", ":", dsn[1] or dsn[2] or dsn[3]), port[1] if port else "")
+        yield from _hosts_in_list(
+            re.sub(r",(?=\d+$)", ":", dsn[1] or dsn[2] or dsn[3]), port[1] if port else ""
+        )
     elif _is_login(name) or _DESCRIBES.search(secrets.snake_case(name)):
         return
     elif _NAMES_HOST.search(name):
         beside = _HOST_WORD.sub(lambda word: "PORT" if word[0].isupper() else "port", name)
-        yield from _in_list(value, settings.get(beside, "") if beside != name else "")
+        yield from _hosts_in_list(value, settings.get(beside, "") if beside != name else "")
     else:
         yield from (
-            host._replace(is_sure=False) for host in _in_list(value) if host.port or ".svc" in host.host
+            host._replace(is_sure=False) for host in _hosts_in_list(value) if host.port or ".svc" in host.host
         )
 
 
-def _in_urls(text: str) -> Iterator[Named]:
+def _hosts_in_urls(text: str) -> Iterator[Named]:
     for scheme, rest in _URL.findall(text):
         authority = re.split(r"[/?#;]", rest.lstrip("/"))[0]  # gRPC writes dns:///host:port
         if "@" in rest and re.search("[:@]", authority):  # the password may have any character
             authority = re.split(r"[/?#;]", rest.rpartition("@")[2])[0]
         if scheme.lower() not in ("file", "unix", "sqlite", "s3", "gs"):
             kind, usual, _ = SCHEMES.get(scheme.lower(), ("", 0, False))
-            yield from (host._replace(kind=kind) for host in _in_list(authority, str(usual)))
+            yield from (host._replace(kind=kind) for host in _hosts_in_list(authority, str(usual)))
 
 
-def _in_list(text: str, port: str = "") -> Iterator[Named]:
-    """`a:1,b:2`, with `port` for those that have none."""
+def _hosts_in_list(text: str, port: str = "") -> Iterator[Named]:
+    """Yields the hosts of a list such as `a:1,b:2`, with `port` for those that have none."""
     for part in re.split(r"""[,;\s"']+""", text.lower()):
         if (match := _ADDRESS.fullmatch(part)) and not match[1].isdecimal():
             given = match[2] or port

@@ -53,7 +53,9 @@ def lasting_labels(own: Sequence[Object], running: Iterable[Object], names: Name
     return next(exact, {})
 
 
-def joined(endpoints: Sequence[Endpoint], running: Sequence[Object], names: Names) -> list[Endpoint]:
+def join_controllers(
+    endpoints: Sequence[Endpoint], running: Sequence[Object], names: Names
+) -> list[Endpoint]:
     """Gives the controllers of one store a single group and selector, as for a primary and its replicas."""
     by_name = {(pod["metadata"]["namespace"], pod["metadata"]["name"]): pod for pod in running}
     groups: dict[str, list[Endpoint]] = {}
@@ -77,7 +79,9 @@ def _labels(pod: Object) -> Labels:
 
 
 def _is_store(endpoint: Endpoint) -> bool:
-    """Pods of a Deployment are left out, since they may be poolers, which answer as the store does."""
+    """Returns whether the endpoint is a store's. Pods of a Deployment are not, since they may be poolers that answer like
+    one.
+    """
     return urls.is_store(endpoint.kind) and "pod" in endpoint.driver["kubernetes"]
 
 
@@ -96,7 +100,7 @@ def _are_one_cluster(one: Endpoint, other: Endpoint, by_name: Mapping[tuple[str,
 
 
 def _as_one(ports: Sequence[Endpoint], labels: Labels) -> list[Endpoint]:
-    """Names the cluster after the whole words with which the names of its controllers begin."""
+    """Gives the endpoints one group, selector and name: the words with which all their controllers' names begin."""
     words = zip(*(endpoint.service.split("-") for endpoint in ports), strict=False)
     shared = takewhile(lambda alike: len(set(alike)) == 1, words)
     name = "-".join(alike[0] for alike in shared) or ports[0].service

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from engine.formats.text import join
 from engine.inspection.endpoint import Endpoint
-from engine.inspection.workloads.services import Names, bracketed, without_domain
+from engine.inspection.workloads.services import Names, bracket_ipv6, without_domain
 from engine.target import split_address
 
 
@@ -16,7 +16,7 @@ class PodPorts:
 
     def at(self, hosts: Collection[str], port: int) -> list[Endpoint]:
         """Returns the ports behind the addresses of pods, Services or load balancers."""
-        addresses = {f"{bracketed(host)}:{port}" for host in hosts}
+        addresses = {f"{bracket_ipv6(host)}:{port}" for host in hosts}
         return [e for e in self.endpoints if not addresses.isdisjoint((e.address, *e.known_at))]
 
     def named(self, address: str, namespace: str = "") -> list[Endpoint]:
@@ -36,7 +36,7 @@ class PodPorts:
         return list({endpoint.key: endpoint for endpoint in found}.values())
 
     def reachable_form(self, address: str, behind: Endpoint) -> str:
-        """Returns an address that this host can't resolve with the ClusterIP, or else with the pod's IP address."""
+        """Replaces a name that this host can't resolve by its Service's ClusterIP, or else by the pod's IP address."""
         host, port = split_address(address)
         service, _ = self.names.resolve(host.lower().removesuffix("."), behind.project)
         return f"{service.hosts[0]}:{port}" if service and service.hosts else behind.address
@@ -44,7 +44,7 @@ class PodPorts:
     def name_inside(self, address: str, behind: Endpoint) -> str:
         """Returns the address of a Service with its full name, and any other address as it is."""
         host, port = split_address(address)
-        service, _ = self.names.resolve(bracketed(host), behind.project)
+        service, _ = self.names.resolve(bracket_ipv6(host), behind.project)
         is_of_service = service and host.partition(".")[0] != behind.member
         return f"{service.name}.{service.namespace}.svc:{port}" if service and is_of_service else address
 
@@ -63,7 +63,7 @@ class PodPorts:
         first, _, rest = without_domain(host).partition(".")
         if service and first == service.name:
             return self.at([f"{service.name}.{service.namespace}.svc"], port)
-        return self._pod(first, service.namespace if service else rest or namespace, port)
+        return self._ports_of_pod(first, service.namespace if service else rest or namespace, port)
 
-    def _pod(self, name: str, namespace: str, port: int) -> list[Endpoint]:
+    def _ports_of_pod(self, name: str, namespace: str, port: int) -> list[Endpoint]:
         return [e for e in self.endpoints if (e.member, e.project, e.port) == (name, namespace, port)]

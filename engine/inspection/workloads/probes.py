@@ -11,8 +11,8 @@ from engine.inspection.formats.reading import Field, number
 _PATH = re.compile(r"[!-~]{1,500}")
 
 
-def declared(container: Field) -> dict[str, int]:
-    """Its TCP ports by their names."""
+def named_ports(container: Field) -> dict[str, int]:
+    """Returns the container's named TCP ports, by name."""
     return {
         port["name"].text: found
         for port in container["ports"].entries()
@@ -22,8 +22,10 @@ def declared(container: Field) -> dict[str, int]:
     }
 
 
-def checked(container: Field, port: int, kind: str) -> tuple[str, Json]:
-    """The kind of the port, and fields of its connection. `kind` is what is known of it so far."""
+def health_check_of(container: Field, port: int, kind: str) -> tuple[str, Json]:
+    """Returns the port's kind and connection fields, from the container's readiness probe. `kind` is what is known so
+    far.
+    """
     probe = container["readinessProbe"]
     if kind in ("", "http") and _port(probe["grpc"], container) == port != 0:
         return "grpc", {}
@@ -48,4 +50,4 @@ def checked(container: Field, port: int, kind: str) -> tuple[str, Json]:
 
 def _port(way: Field, container: Field) -> int:
     text = way["port"].text
-    return number(text, 65535) or declared(container).get(text, 0)
+    return number(text, 65535) or named_ports(container).get(text, 0)

@@ -12,7 +12,7 @@ _DOMAIN = re.compile(r"\.svc(\..*)?$")
 
 
 class Port(NamedTuple):
-    """`target` is the number or the name of a port of the pods. `protocol` is its `appProtocol`."""
+    """A port of a Service. `target` is the number or name of the pods' port, and `protocol` its `appProtocol`."""
 
     number: int
     target: str
@@ -23,7 +23,9 @@ class Port(NamedTuple):
 
 @dataclass(frozen=True)
 class Service:
-    """`namespace` is empty in a manifest that leaves it to kubectl. `hosts` are its addresses, the ClusterIP first."""
+    """A Kubernetes Service. `namespace` is empty if its manifest leaves that to kubectl. `hosts` are its addresses, the
+    ClusterIP first.
+    """
 
     name: str
     namespace: str
@@ -43,7 +45,7 @@ class Service:
             item["metadata"]["namespace"].text,
             {key: spec["selector"][key].text for key in spec["selector"].names()},
             tuple(_ports(spec)),
-            tuple(dict.fromkeys(bracketed(host.text) for host in hosts if host.text not in ("", "None"))),
+            tuple(dict.fromkeys(bracket_ipv6(host.text) for host in hosts if host.text not in ("", "None"))),
             spec["clusterIP"].text == "None",
             spec["externalName"].text.lower().removesuffix("."),
         )
@@ -60,12 +62,12 @@ def _ports(spec: Field) -> Iterator[Port]:
             yield Port(outside, target, port["name"].text, port["appProtocol"].text, on_nodes)
 
 
-def bracketed(host: str) -> str:
+def bracket_ipv6(host: str) -> str:
     return f"[{host}]" if ":" in host else host
 
 
 def without_domain(host: str) -> str:
-    """`web.shop` for `web.shop.svc.cluster.local`."""
+    """Removes the cluster's domain from a name: `web.shop` for `web.shop.svc.cluster.local`."""
     return _DOMAIN.sub("", host)
 
 
@@ -83,6 +85,7 @@ class Names:
                 self._by_label.setdefault(min(service.selector.items()), []).append(service)
 
     def selecting(self, namespace: str, labels: Mapping[str, str]) -> list[Service]:
+        """Returns the Services whose selector matches a pod with these labels."""
         candidates = (service for label in labels.items() for service in self._by_label.get(label, ()))
         return [s for s in candidates if s.is_in(namespace) and s.selector.items() <= labels.items()]
 
@@ -105,7 +108,9 @@ class Names:
         }
 
     def _by_name(self, host: str, namespace: str) -> Service | None:
-        """`web` or `web.shop`; for a pod behind a headless Service also `db-0.db` or `db-0.db.shop`."""
+        """Returns the Service of a name such as `web` or `web.shop`, or of a pod's name behind a headless one, such as
+        `db-0.db`.
+        """
         labels = without_domain(host).split(".")
         for names, is_pod in ((labels, False), (labels[1:], True)):
             if len(names) in (1, 2):

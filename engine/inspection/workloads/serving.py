@@ -11,7 +11,7 @@ from engine.inspection.checks import check_entry, unreachable
 from engine.inspection.discovery import Discovered, Discovery, described
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.sources.kubernetes import Kubernetes
-from engine.inspection.workloads.services import bracketed, without_domain
+from engine.inspection.workloads.services import bracket_ipv6, without_domain
 from engine.target import Node
 from engine.target.connection import Connection
 
@@ -19,7 +19,9 @@ LOOPBACK = ("127.0.", "[::1]")
 
 
 def behind(node: Node) -> Discovery:
-    """The service at this address is the last one. Empty if no workload serves it. Only these services are asked."""
+    """Returns the workload that serves the node's address, last after all that it calls, or nothing. No other service is
+    contacted.
+    """
     addresses, source = aliases(node) if client.is_configured() else set(), Kubernetes()
     if not addresses or any(address.startswith(LOOPBACK) for address in addresses):
         return Discovery((), {})
@@ -44,7 +46,7 @@ def behind(node: Node) -> Discovery:
     by_name, needed = {one.service.name: one for one in found}, [front.service.name]
     for name in needed:
         needed += [other for other in by_name[name].service.depends_on if other not in needed]
-    others = [_usable(one) for one in found if one.service.name in needed[1:]]
+    others = [_limit_to_reachable(one) for one in found if one.service.name in needed[1:]]
     if addresses.isdisjoint(own):  # a pod's own address is no entry address
         scheme = "https://" if node.connection.tls else "http://"
         is_same_scheme = node.connection.tls == front.service.connection.tls
@@ -54,15 +56,16 @@ def behind(node: Node) -> Discovery:
 
 
 def aliases(node: Node) -> set[str]:
-    """Its address, also as discovery writes that of a Service, and with each IP address of its host."""
+    """Returns the node's address as discovery writes that of a Service, and with each IP address of its host."""
     short = without_domain(node.host)
-    hosts = {bracketed(short) if short == node.host else f"{short}.svc"}
+    hosts = {bracket_ipv6(short) if short == node.host else f"{short}.svc"}
     with suppress(OSError):
-        hosts |= {bracketed(str(info[4][0])) for info in socket.getaddrinfo(node.host, node.port)}
+        hosts |= {bracket_ipv6(str(info[4][0])) for info in socket.getaddrinfo(node.host, node.port)}
     return {f"{host}:{node.port}" for host in hosts}
 
 
 def _with_called(serving: Sequence[Endpoint], endpoints: Sequence[Endpoint]) -> list[Endpoint]:
+    """Returns the endpoints of the serving workloads and of all that they call, directly or indirectly."""
     groups = list(dict.fromkeys(endpoint.group for endpoint in serving))
     for group in groups:
         calls = {call for endpoint in endpoints if endpoint.group == group for call in endpoint.calls}
@@ -71,8 +74,10 @@ def _with_called(serving: Sequence[Endpoint], endpoints: Sequence[Endpoint]) -> 
     return [endpoint for endpoint in endpoints if endpoint.group in groups]
 
 
-def _usable(found: Discovered) -> Discovered:
-    """Without a login, only its port is checked. A host may reach the pods, but not the Services."""
+def _limit_to_reachable(found: Discovered) -> Discovered:
+    """Checks only the port of a service that lacks a login or doesn't answer, and drops an entry address that this host
+    can't reach.
+    """
     service = found.service
     if (found.missing or not found.answers) and service.kind != "tcp":
         service = replace(service, connection=service.connection.over({"port_only": True}))

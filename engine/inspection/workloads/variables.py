@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from engine.inspection.formats.reading import Field
-from engine.inspection.workloads.hosts import Named, named
+from engine.inspection.workloads.hosts import Named, named_hosts
 
 MAX_LENGTH = 4000  # characters of a value; a longer one is a file or a certificate
 MAX_CHARACTERS = 5_000_000  # of all containers together
@@ -20,7 +20,9 @@ Reference = tuple[str, str]  # ConfigMap or Secret, and its name
 
 @dataclass
 class Settings:
-    """`shared` came by envFrom, often from a ConfigMap that other workloads have too. `own` override them."""
+    """A container's variables and arguments. `shared` came by envFrom, often from a ConfigMap that others use too, and
+    `own` overrides it.
+    """
 
     shared: dict[str, str] = field(default_factory=dict)
     own: dict[str, str] = field(default_factory=dict)
@@ -32,45 +34,51 @@ class Settings:
 
     @cached_property
     def hosts(self) -> set[Named]:
-        return named(self.environment, self.words)
+        return named_hosts(self.environment, self.words)
 
     @cached_property
     def own_hosts(self) -> set[Named]:
-        return named(self.own, self.words)
+        return named_hosts(self.own, self.words)
 
 
 @dataclass
 class Reader:
-    """`find` returns the data of a ConfigMap or Secret in a namespace, and an empty one if it can't be read."""
+    """Builds the settings of containers. `find` returns the data of a ConfigMap or Secret in a namespace, or {} if it
+    can't be read.
+    """
 
     find: Callable[[Reference, str], Mapping[str, str]]
     left: int = MAX_CHARACTERS
 
     def settings(self, container: Field, namespace: str, links: Mapping[str, str]) -> Settings:
-        """`links` are the variables that the kubelet adds for Services. Raises BadInput."""
+        """Returns a container's variables and arguments. `links` are the variables that the kubelet adds for Services.
+        Raises BadInput.
+        """
         found = Settings()
 
         def replacement(match: re.Match[str]) -> str:
             known = (each[match[1]] for each in (found.own, found.shared, links) if match[1] in each)
             return next(known, match[0]) if match[1] else "$"
 
-        def expanded(text: str) -> str:
-            return self._kept(_REFERENCE.sub(replacement, self._kept(text)))
+        def expand_variables(text: str) -> str:
+            return self._within_budget(_REFERENCE.sub(replacement, self._within_budget(text)))
 
         for source in container["envFrom"].entries():
-            for reference in _named(source, "Ref"):
+            for reference in _references_in(source, "Ref"):
                 for key, value in self.find(reference, namespace).items() if self.left > 0 else ():
-                    found.shared[self._kept(source["prefix"].text + key)] = self._kept(value)
+                    found.shared[self._within_budget(source["prefix"].text + key)] = self._within_budget(
+                        value
+                    )
         for variable in container["env"].entries():
-            source, value = variable["valueFrom"], expanded(variable["value"].text)
-            for reference in _named(source, "KeyRef"):
+            source, value = variable["valueFrom"], expand_variables(variable["value"].text)
+            for reference in _references_in(source, "KeyRef"):
                 key = source["secretKeyRef" if reference[0] == "Secret" else "configMapKeyRef"]["key"].text
-                value = self._kept(self.find(reference, namespace).get(key, ""))
+                value = self._within_budget(self.find(reference, namespace).get(key, ""))
             if source["fieldRef"]["fieldPath"].text == "metadata.namespace":
                 value = namespace or "default"
             found.own[variable["name"].text] = value
         found.words = [
-            expanded(word.text) for key in ("command", "args") for word in container[key].entries()
+            expand_variables(word.text) for key in ("command", "args") for word in container[key].entries()
         ]
         return found
 
@@ -82,26 +90,28 @@ class Reader:
             else f"Dependencies may be missing: more than {MAX_CHARACTERS:,} characters in variables."
         )
 
-    def _kept(self, text: str) -> str:
+    def _within_budget(self, text: str) -> str:
         self.left -= 1 + min(len(text), MAX_LENGTH)
         return text if len(text) <= MAX_LENGTH and self.left > 0 else ""
 
 
 def references(container: Field) -> set[Reference]:
-    shared = {one for source in container["envFrom"].entries() for one in _named(source, "Ref")}
+    shared = {one for source in container["envFrom"].entries() for one in _references_in(source, "Ref")}
     return shared | {
-        one for each in container["env"].entries() for one in _named(each["valueFrom"], "KeyRef")
+        one for each in container["env"].entries() for one in _references_in(each["valueFrom"], "KeyRef")
     }
 
 
-def _named(source: Field, suffix: str) -> Iterator[Reference]:
+def _references_in(source: Field, suffix: str) -> Iterator[Reference]:
     for key, kind in KINDS.items():
         if name := source[key + suffix]["name"].text:
             yield kind, name
 
 
 def data_of(kind: str, item: Field) -> dict[str, str]:
-    """Of a ConfigMap or a Secret. What is no text is left out, so that no error repeats a secret."""
+    """Returns the decoded data of a ConfigMap or Secret. Values that are not text are dropped, so that no error repeats a
+    secret.
+    """
     data = _texts(item["data"].value)
     if kind == "ConfigMap":
         return data

@@ -18,7 +18,7 @@ _HALF_A_TAG = re.compile(rb"<[^<>\s][^<>]*+\Z")
 def is_error(
     answer: Content, usual: Content | None = None, *, writes: bool = False, around: Iterable[Content] = ()
 ) -> bool:
-    """Compares the answer with `usual`, an undisturbed answer to the same request.
+    """Returns whether an answer is an error, compared with `usual`, an undisturbed one to the same request.
 
     An error beside the usual content is only a remark. Without `usual`, as in the first replay of a recording,
     the answer must report the error itself, with a message that no page `around` it shows too.
@@ -46,7 +46,7 @@ def is_error(
 
 
 def _replaces_data(answer: Content, usual: Content, *, has_hint: bool, writes: bool) -> bool:
-    """Compares parts by their names, since cached data may come in an envelope."""
+    """Returns whether an error took the place of the usual JSON. Parts match by name, as a cache may wrap them."""
     failing = {sign.place for sign in usual.failures}
     failures = [sign for sign in answer.failures if sign.place not in failing]
     denials = [sign for sign in failures if sign.kind != "error"]
@@ -69,6 +69,7 @@ def _replaces_data(answer: Content, usual: Content, *, has_hint: bool, writes: b
 
 
 def _replaces_page(answer: Content, usual: Content) -> bool:
+    """Returns whether an error took the place of the usual page, rather than standing beside it."""
     has_layout = usual.layout.keys() <= answer.layout.keys()
     kept = len(usual.words & answer.words)
     if answer.has_trace and not usual.has_trace and not has_layout:
@@ -84,7 +85,7 @@ def _replaces_page(answer: Content, usual: Content) -> bool:
 
 
 def _is_cut(answer: Content, usual: Content) -> bool:
-    """Whether the answer leaves open what the usual one closes. Parsers repair HTML, so this reads the bytes."""
+    """Returns whether the answer leaves open what the usual one closes. It reads bytes: parsers repair HTML."""
     body, whole = answer.body, usual.body
     if whole.startswith((b"{", b"[")) and whole.endswith((b"}", b"]")):
         if answer.data is not None or not body.startswith((b"{", b"[")):

@@ -95,7 +95,10 @@ def _read_json(content: Content) -> None:
 
 
 def _read_remark(place: Place, value: Any, content: Content, *, has_failed: bool) -> None:
-    """Beside a failure, a vague notice must be a flag or a whole value. An error field can only say "queued"."""
+    """Notes the error words and notices (stale, degraded, queued) in one outer field of a JSON answer.
+
+    Beside a failure, a vague notice must be a flag or a whole value. An error field can only say "queued".
+    """
     key, said = " ".join(words_of(place[-1])) if place else "", value[:200] if isinstance(value, str) else ""
     content.error_words.update(signs.ERROR_WORD.findall(f"{key} {said}".lower()))
     is_in_error = any(signs.ERROR_WORD.search(" ".join(words_of(name))) for name in place)
@@ -113,7 +116,7 @@ def _read_remark(place: Place, value: Any, content: Content, *, has_failed: bool
 
 
 def _read_page(source: str, content: Content, *, is_html: bool) -> None:
-    """Counts lists and tables by their length, since a menu is a list too. Repeated elements also form a list."""
+    """Notes a page's messages, layout, lists and words. Lists count by length, since a menu is a list too."""
     page = LexborHTMLParser("<table>" * content.body.startswith(b"<tr") + source)  # rows need their table
     page.strip_tags(["script", "style"])
     content.messages = signs.messages(source, page if is_html else None)

@@ -8,7 +8,7 @@ _ACTION = re.compile(  # some applications act on a GET, too
 
 
 def words(name: str) -> str:
-    """`order items` for `orderItems` and `order_items`."""
+    """Splits a name into lowercase words: `order items` for `orderItems` and `order_items`."""
     return re.sub(r"[\W_]+", " ", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name)).lower().strip()
 
 

@@ -8,7 +8,7 @@ import orjson
 from engine.journeys import templates
 from engine.journeys.answers import signs
 from engine.journeys.content import html_pages
-from engine.records.causes import Reason, reworded
+from engine.records.causes import Reason, with_same_cause
 from engine.wire.errors import quoted_bodies
 from engine.wire.http_body import Response
 from engine.wire.http_content import text_of
@@ -20,24 +20,24 @@ _MESSAGE_FIELDS = ("error_description", "message", "msg", "detail", "reason", "e
 _ALERTS = '[role="alert"], .alert, .flash, .warning, [class*="error" i], [id*="error" i]'  # on a login page
 
 
-def of_status(answer: Response, secrets: Collection[str]) -> str:
-    """For a wrong status. A form that comes back with 401 or 422 has the usual title, so its message comes first."""
+def message_for_status(answer: Response, secrets: Collection[str]) -> str:
+    """Returns the masked message of an answer with a wrong status. For a form, its alert comes before its title."""
     is_form = 400 <= answer.status < 500 and b"<form" in answer.body
     said = text_of(answer.body[:MAX_READ], answer.content_type)
-    message = excerpt(_in_page(answer, of_login=True), {}, secrets) if is_form else ""
+    message = excerpt(_message_in_page(answer, of_login=True), {}, secrets) if is_form else ""
     return message or error_of(templates.verbatim(said), {}, secrets)
 
 
-def quoting(why: str, answer: Response, secrets: Collection[str], *, of_login: bool) -> Reason:
-    """Adds the message of an answer with a good status. Only that of a login need not be marked as an error."""
-    said = _in_page(answer, of_login=of_login) or _in_data(answer, of_login=of_login)
+def add_message(why: str, answer: Response, secrets: Collection[str], *, of_login: bool) -> Reason:
+    """Adds the message of an answer with a good status to `why`. A login's need not be marked as an error."""
+    said = _message_in_page(answer, of_login=of_login) or _message_in_data(answer, of_login=of_login)
     words = excerpt(said, {}, secrets)
-    return reworded(
+    return with_same_cause(
         why, quoted_bodies.with_message(why, words) if words and words.rstrip("…") not in why else why
     )
 
 
-def _in_page(answer: Response, *, of_login: bool) -> str:
+def _message_in_page(answer: Response, *, of_login: bool) -> str:
     if not html_pages.is_page(answer) or len(answer.body) > MAX_PAGE:
         return ""
     page = html_pages.parse(answer)
@@ -51,7 +51,7 @@ def _in_page(answer: Response, *, of_login: bool) -> str:
     return next(iter(messages), "")
 
 
-def _in_data(answer: Response, *, of_login: bool) -> str:
+def _message_in_data(answer: Response, *, of_login: bool) -> str:
     if len(answer.body) > MAX_READ or html_pages.is_page(answer):
         return ""
     with suppress(orjson.JSONDecodeError):

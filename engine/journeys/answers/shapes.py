@@ -29,7 +29,10 @@ class Shapes:
         }
 
     def of(self, answer: Response) -> int | None:
-        """Returns None for a write that was queued: the later steps of its pass may not see it yet."""
+        """Returns the parts of the step's first answer that this one lacks, as bits.
+
+        Returns None for a write that was queued: the later steps of its pass may not see it yet.
+        """
         if (answer.body.strip(), answer.status) == (self._first.body, self._status):
             return 0
         first, now = self._first, read(answer)
@@ -48,7 +51,7 @@ class Shapes:
         return lost & LOSSES["list"] if "stale" in notices else lost
 
     def entries(self, answer: Response) -> int | None:
-        """The lines of a text, or the elements of JSON's outer lists. None for a write, a page or a notice."""
+        """Counts the lines of a text, or the elements of JSON's outer lists. None for a write, page or notice."""
         now = read(answer)
         if self._changes_data or now.tags or now.notices - self._first.notices:
             return None
@@ -58,13 +61,13 @@ class Shapes:
         return sum(len(part) for part in parts if isinstance(part, list))
 
     def looks_usual(self, answer: Response) -> bool:
-        """Whether nothing in it tells the user of a problem."""
+        """Returns whether nothing in the answer tells the user of a problem."""
         now = read(answer)
         is_noted = now.notices - self._first.notices or is_error(now, self._first)
         return answer.status == self._status and not is_noted
 
     def _is_lost(self, place: Place, now: Content) -> bool:
-        """A part that is merely absent may have moved, as into an envelope around cached data."""
+        """Returns whether the answer has lost this part. One that is merely absent may have moved into an envelope."""
         if place in now.filled and now.lists[place] >= self._first.lists[place]:
             return False
         if self._first.tags is not None:

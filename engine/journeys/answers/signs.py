@@ -60,7 +60,7 @@ class Sign(NamedTuple):
 
 
 def is_envelope(key: str) -> bool:
-    """Whether an error may have this field as well as a good answer."""
+    """Returns whether both an error and a good answer may have a field of this name."""
     return any(pattern.fullmatch(key) for pattern in (ERROR_KEY, _FLAG_KEY, _CODE_KEY, _ENVELOPE_KEY))
 
 
@@ -74,6 +74,7 @@ def outer_fields(data: Any, above: Place = ()) -> Iterator[tuple[Place, Any]]:
 
 
 def in_json(data: Any) -> Iterator[Sign]:
+    """Yields the outer fields of JSON data that say whether the request went well."""
     for place, value in outer_fields(data):
         name, is_top, word = place[-1], len(place) == 1, value.lower() if isinstance(value, str) else ""
         if ERROR_KEY.fullmatch(name) and type(value) not in (int, float):

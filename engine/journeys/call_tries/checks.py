@@ -22,17 +22,17 @@ class Problem(NamedTuple):
 
 
 def is_in_doubt(call: Call, fault: str) -> bool:
-    """SMTP has no idempotency key. A sender that gets no answer to its message must lose it or repeat it."""
+    """Returns whether a sender must lose or repeat its mail: it got no answer, and SMTP has no idempotency key."""
     return call["protocol"] == "smtp" and call["writes"] and fault != SERVER_ERROR
 
 
 def problems(tried: Try, call: Call, *, is_optional: bool, is_final: bool = True) -> list[Problem]:
-    """Returns the worst first. Unless `is_final`, effects that may still arrive count as missing."""
+    """Returns what went wrong in one try, the worst first. Unless `is_final`, late effects count as missing."""
     if tried["broken"]:
         return [Problem(BACKGROUND_STOPPED if tried["broken"] == "background" else NO_RECONNECT)]
     if not tried["is_hit"] or not (first := tried["first"]):
         return []
-    found = list(_of_data(tried, call, is_settled=tried["is_settled"] or not is_final))
+    found = list(_data_problems(tried, call, is_settled=tried["is_settled"] or not is_final))
     if "left_write" in tried:
         found.insert(0, Problem(PARTIAL, is_risk=True))
     if first["blame"] and not (first["acknowledged"] and tried["missing"]):  # a lost write explains a 404
@@ -42,7 +42,7 @@ def problems(tried: Try, call: Call, *, is_optional: bool, is_final: bool = True
     return sorted(found, key=lambda problem: problem.is_risk)
 
 
-def _of_data(tried: Try, call: Call, *, is_settled: bool) -> Iterator[Problem]:
+def _data_problems(tried: Try, call: Call, *, is_settled: bool) -> Iterator[Problem]:
     first, again, in_doubt = tried["first"], tried["again"], is_in_doubt(call, tried["fault"])
     for effect, copies in list(tried["repeated"].items())[:1]:
         # Without a key, no application can tell a request that is sent again from a new one.

@@ -11,8 +11,8 @@ FILE_KEYS = ("filename", "type", "text", "base64")
 _IN_QUOTES = str.maketrans({'"': "%22", "\r": "%0D", "\n": "%0A"})  # as browsers escape names
 
 
-def decoded(text: str) -> bytes:
-    """Raises ValueError saying what would be right."""
+def decode_base64(text: str) -> bytes:
+    """Decodes Base64 text. Raises ValueError with a message that says what would be right."""
     try:
         return base64.b64decode("".join(text.split()), validate=True)
     except ValueError:
@@ -20,13 +20,13 @@ def decoded(text: str) -> bytes:
 
 
 def parts(fields: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
-    """A list repeats its field."""
+    """Yields the name and value of each part. A field with a list gives one part for each element."""
     for name, value in fields.items():
         for part in value if isinstance(value, list) else [value]:
             yield name, part
 
 
-def sealed(fields: Mapping[str, Any], known: Collection[str]) -> dict[str, Any]:
+def seal_parts(fields: Mapping[str, Any], known: Collection[str]) -> dict[str, Any]:
     """Seals secret fields, but leaves Base64 whole."""
     result: dict[str, Any] = templates.sealed_fields(fields, known)
     for (_, given), (_, part) in zip(parts(fields), parts(result), strict=True):
@@ -35,7 +35,7 @@ def sealed(fields: Mapping[str, Any], known: Collection[str]) -> dict[str, Any]:
     return result
 
 
-def add(body: Template, fields: Mapping[str, Any], boundary: str) -> None:
+def add_multipart(body: Template, fields: Mapping[str, Any], boundary: str) -> None:
     """Adds the fields as multipart/form-data (RFC 7578)."""
     for name, given in parts(fields):
         part = given if isinstance(given, dict) else {"text": given}
@@ -51,7 +51,7 @@ def add(body: Template, fields: Mapping[str, Any], boundary: str) -> None:
             body.add_bytes(b"\r\nContent-Type: " + templates.in_header(content_type))
         body.add_bytes(b"\r\n\r\n")
         if "base64" in part:
-            body.add_bytes(decoded(_text(part["base64"])))
+            body.add_bytes(decode_base64(_text(part["base64"])))
         else:
             body.add_body(_text(part.get("text")), content_type)
         body.add_bytes(b"\r\n")

@@ -10,7 +10,7 @@ _START = re.compile(rb"(?i)(\xef\xbb\xbf)?\s*<(!doctype html|html|head|body|tabl
 
 
 def is_page(answer: Response) -> bool:
-    """Many servers call any text HTML, so the body must have a tag, too."""
+    """Returns whether the answer is HTML. Many servers call any text that, so the body must have a tag too."""
     if b"html" in answer.content_type.lower():
         return b"<" in answer.body and not answer.body[:100].lstrip().startswith((b"{", b"["))
     return bool(_START.match(answer.body))

@@ -29,13 +29,13 @@ class _Column:
     rows: dict[tuple[int, int], tuple[set[Mark], set[str]]] = field(default_factory=dict)  # marks and classes
 
     def counts(self) -> Counter[Mark]:
-        """Empty where a child has several marks: that is a part of the page, and no row."""
+        """Counts the rows with each mark. Is empty if a child has several marks, since that is not a row."""
         classes = defaultdict(list)
         for marks, names in self.rows.values():
             if len(marks) > 1:
                 return Counter()
             classes[next(iter(marks))].append(names)
-        return Counter({mark: _alike(rows) for mark, rows in classes.items()})
+        return Counter({mark: _count_alike(rows) for mark, rows in classes.items()})
 
     def length(self) -> int:
         rows = [row for row in self.parent.iter() if row.tag == self.tag]
@@ -108,8 +108,8 @@ def _classes(node: LexborNode) -> set[str]:
     return {name for name in names if not _STRIPES.fullmatch(name)}
 
 
-def _alike(rows: list[set[str]]) -> int:
-    """How many of the rows are of one kind. A message beside the rows has other classes."""
+def _count_alike(rows: list[set[str]]) -> int:
+    """Returns how many of the rows are of one kind. A message beside the rows has other classes."""
     return max(Counter(name for classes in rows for name in classes or {""}).values())
 
 

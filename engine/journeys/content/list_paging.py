@@ -31,13 +31,13 @@ _TOTAL = re.compile(r"count|total(count|elements|entries|items|results)?")
 
 
 def next_in_header(answer: Response) -> str:
-    """The URL in the header Link whose `rel`, a list of words, has `next`."""
+    """Returns the URL in the header Link whose `rel`, a list of words, has `next`, or else ""."""
     links = _LINK.findall(keeping.header(answer, "link") or "")
     return next((url for url, quoted, bare in links if "next" in (quoted or bare).lower().split()), "")
 
 
 def next_in_body(answer: Response) -> str:
-    """The path and query in a field such as `next`. Behind a proxy, the host in that field is often wrong."""
+    """Returns the path and query in a field such as `next`. Behind a proxy, its host is often wrong."""
     for name, value in _fields(answer):
         url = value.get("href") if isinstance(value, dict) else value
         if _NEXT.fullmatch(name) and isinstance(url, str) and re.match(r"https?://|/[^?]*\?|\?", url):
@@ -47,7 +47,7 @@ def next_in_body(answer: Response) -> str:
 
 
 def next_in_page(page: LexborHTMLParser, url: str) -> str:
-    """The link of the HTML page at `url` to its next page: one that says so, or one with the next number.
+    """Returns the link from the HTML page at `url` to its next page: one that says so, or has the next number.
 
     It stays at that path, since “next” may also lead to the next article.
     """
@@ -64,7 +64,7 @@ def next_in_page(page: LexborHTMLParser, url: str) -> str:
     for href in (
         *named,
         *numbered,
-        *_labeled(page, url, numbers),
+        *_links_with_next_number(page, url, numbers),
         *(html_pages.attribute(link, "href") for link in worded),
     ):
         path, query = place = place_of(url, href)
@@ -74,7 +74,7 @@ def next_in_page(page: LexborHTMLParser, url: str) -> str:
     return ""
 
 
-def _labeled(page: LexborHTMLParser, url: str, numbers: Mapping[str, str]) -> Iterator[str]:
+def _links_with_next_number(page: LexborHTMLParser, url: str, numbers: Mapping[str, str]) -> Iterator[str]:
     """Yields the links that show the number of the next page, also where the query counts from 0.
 
     Django's admin has only these. Without that label, its `p` could be the id of a post.
@@ -89,7 +89,7 @@ def _labeled(page: LexborHTMLParser, url: str, numbers: Mapping[str, str]) -> It
 
 
 def place_of(page: str, link: str) -> tuple[str, str]:
-    """The path and the query of a link."""
+    """Returns the path and the query of a link on a page."""
     with suppress(ValueError):
         parts = urlsplit(urljoin(page, link))
         return parts.path, parts.query
@@ -97,27 +97,27 @@ def place_of(page: str, link: str) -> tuple[str, str]:
 
 
 def json_path_of(keys: Iterable[str]) -> str:
-    """The JMESPath of the field with these keys."""
+    """Returns the JMESPath of the field with these keys."""
     return ".".join(
         key if re.fullmatch(r"[A-Za-z_]\w*", key, re.ASCII) else orjson.dumps(key).decode() for key in keys
     )
 
 
 def without_null_lists(body: bytes) -> bytes:
-    """Go writes an empty list as null. Each null outside of lists becomes one."""
+    """Replaces each null outside of lists by an empty list, since Go writes an empty list as null."""
 
-    def filled(value: Any, depth: int) -> Any:
+    def replace_nulls(value: Any, depth: int) -> Any:
         if isinstance(value, dict) and depth:
-            return {key: filled(part, depth - 1) for key, part in value.items()}
+            return {key: replace_nulls(part, depth - 1) for key, part in value.items()}
         return [] if value is None else value
 
     with suppress(orjson.JSONDecodeError, orjson.JSONEncodeError):
-        return orjson.dumps(filled(orjson.loads(body), 3)) if b"null" in body else body
+        return orjson.dumps(replace_nulls(orjson.loads(body), 3)) if b"null" in body else body
     return body
 
 
 def announces_more(answer: Response, rows: int) -> bool:
-    """Whether the answer has a cursor, a flag or a total which shows that there are more than `rows` entries."""
+    """Returns whether the answer has a cursor, flag or total which shows more than `rows` entries."""
     total = keeping.header(answer, "x-total-count") or ""
     return (total.isdecimal() and float(total) > rows) or any(
         (_NEXT.fullmatch(name) and value)
@@ -128,7 +128,7 @@ def announces_more(answer: Response, rows: int) -> bool:
 
 
 def _fields(answer: Response) -> list[tuple[str, Any]]:
-    """The fields beside the entries. Their names are reduced to lowercase letters."""
+    """Returns the JSON fields beside the entries, with their names reduced to lowercase letters."""
     try:
         objects, fields = [orjson.loads(answer.body)], []
     except orjson.JSONDecodeError:

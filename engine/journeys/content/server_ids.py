@@ -15,12 +15,12 @@ Kept = Mapping[str, Mapping[str, Any]]  # the values of each pass, by its mark
 
 
 def is_distinct(value: str) -> bool:
-    """Whether the id is too long to stand in a text by chance. A time in milliseconds has 13 digits."""
+    """Returns whether the id is too long to stand in a text by chance. A time in milliseconds has 13 digits."""
     return len(value) >= (17 if value.isdecimal() else 10) and bool(_WORD.search(value))
 
 
 def scalars(entry: Any) -> Iterator[str]:
-    """The texts and numbers of an entry."""
+    """Yields the texts and numbers of an entry, as texts."""
     if isinstance(entry, Mapping | list | tuple):
         for part in entry.values() if isinstance(entry, Mapping) else entry:
             yield from scalars(part)
@@ -31,14 +31,14 @@ def scalars(entry: Any) -> Iterator[str]:
 
 
 def spare_ids(journey: Journey, effect: Effect) -> list[str]:
-    """The names of the values that changes keep, where the effect names no id of its own."""
+    """Returns the names of the values that writing steps keep, if the data check names no id of its own."""
     if journey.ids_of(effect) or journey.has_own_pages(effect):
         return []
     return [name for step in journey.steps if step.changes_data for name in step.keep]
 
 
 def selects_own_key(effect: Effect) -> bool:
-    """Whether it seems to list the ids of its own entries. Two counters may agree by chance."""
+    """Returns whether the data check seems to list its own entries' ids, which may match by chance."""
     return bool(re.search(r"(?i)(?<![\w-])(_?id|pk)\s*(\bfrom\b|$)", effect.find or effect.sql))
 
 

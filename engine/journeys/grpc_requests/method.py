@@ -55,12 +55,12 @@ class Method:
     async def call(
         self, channel: Channel, headers: Iterable[tuple[str, str]], body: bytes, host: str
     ) -> Response:
-        """A stream is a list of messages, in either direction. Raises Unfit and WireError."""
+        """Calls the method with a JSON body, in which a stream is a list of messages. Raises Unfit or WireError."""
         try:
             send = partial(channel.call, metadata=metadata_of(headers), host=host)
             signature = self._signature or await self._reflect(send)
             encode = partial(
-                _encoded, signature, orjson.loads(body or b"{}"), AnyTypes(self._reflection.schema)
+                _encode_messages, signature, orjson.loads(body or b"{}"), AnyTypes(self._reflection.schema)
             )
             messages = await self._reflection.complete(send, encode)
         except NotReflected as refusal:
@@ -76,7 +76,7 @@ class Method:
         return _response(reply, answers if signature.server_streaming else next(iter(answers), {}), took)
 
     async def _reflect(self, send: Send) -> Signature:
-        """Keeps nothing of a failed attempt, since the server may be updated before the next one."""
+        """Gets the method's types by reflection. A failed attempt keeps nothing, as the server may be updated."""
         reflection = Reflection()
         await reflection.load_service(send, self._service)
         signature = await reflection.complete(
@@ -86,12 +86,14 @@ class Method:
         return signature
 
     async def _read(self, send: Send, kind: Descriptor, messages: Sequence[bytes]) -> list[Any]:
-        """The server has answered, so an `Any` whose type can't be found must not fail or repeat the call."""
+        """Converts the answers to JSON. An `Any` of an unknown type must not fail or repeat the call."""
         schema = self._reflection.schema
         try:
-            return await self._reflection.complete(send, partial(_decoded, kind, messages, AnyTypes(schema)))
+            return await self._reflection.complete(
+                send, partial(_decode_messages, kind, messages, AnyTypes(schema))
+            )
         except (BadDescriptors, NotReflected, WireError):
-            return _decoded(kind, messages, AnyTypes(schema, fallback=empty_pb2.Empty.DESCRIPTOR))
+            return _decode_messages(kind, messages, AnyTypes(schema, fallback=empty_pb2.Empty.DESCRIPTOR))
 
 
 class AnyTypes:
@@ -109,7 +111,7 @@ class AnyTypes:
             return self._fallback
 
 
-def _encoded(signature: Signature, data: Any, types: AnyTypes) -> list[bytes]:
+def _encode_messages(signature: Signature, data: Any, types: AnyTypes) -> list[bytes]:
     message = GetMessageClass(signature.request)
     items = data if signature.client_streaming and isinstance(data, list) else [data]
     try:
@@ -122,8 +124,8 @@ def _encoded(signature: Signature, data: Any, types: AnyTypes) -> list[bytes]:
         raise Unfit(f"the JSON is not a valid {signature.request.full_name}: {why}") from None
 
 
-def _decoded(kind: Descriptor, messages: Sequence[bytes], types: AnyTypes) -> list[Any]:
-    """An empty list stays in the JSON, since an effect may select from it."""
+def _decode_messages(kind: Descriptor, messages: Sequence[bytes], types: AnyTypes) -> list[Any]:
+    """Converts messages to JSON. An empty list stays in it, since a data check may select from it."""
     as_json = partial(
         json_format.MessageToDict, always_print_fields_with_no_presence=True, descriptor_pool=types
     )

@@ -64,7 +64,7 @@ class Schema:
         self.add(STANDARD_FILES)
 
     def add(self, files: Iterable[FileDescriptorProto]) -> None:
-        """The first definition of a name wins."""
+        """Adds the definitions of these files. The first definition of a name wins."""
         for file in files:
             if self._files.get(file.name, file) != file:  # two projects may both have a common.proto
                 file.name += f" ({len(self._files)})"
@@ -85,7 +85,7 @@ class Schema:
         return [name for file in self._files.values() for name in file.dependency if name not in self._files]
 
     def signature(self, service: str, name: str) -> Signature:
-        """Raises Unfit."""
+        """Returns the request and answer types of a method. Raises Unfit if it is unknown."""
         definition = self._definitions.get(service)
         if not definition or definition.section != "service":
             raise Unfit(f"there is no service {service}. Write its name with its package")
@@ -99,7 +99,7 @@ class Schema:
         return Signature(request, answer, method.client_streaming, method.server_streaming)
 
     def message(self, name: str) -> Descriptor:
-        """Raises BadDescriptors."""
+        """Builds the message type of this name from only the definitions it uses. Raises BadDescriptors."""
         if name not in self._built:
             files, pool = self._files_for(self._definitions[self._resolve(name, "")]), DescriptorPool()
             imports = {file.name: file.dependency for file in files.values()}

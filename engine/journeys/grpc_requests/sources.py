@@ -33,7 +33,7 @@ class NotReflected(Exception):
 
 
 def read_file(file: str) -> list[FileDescriptorProto]:
-    """Raises Refused."""
+    """Returns the descriptors in a file from protoc. Raises Refused if it can't be read."""
     remedy = f"Create it with {MAKE_FILE}."
     try:
         path = Path(expanduser(file))

@@ -30,14 +30,14 @@ class AnswerLog:
         self._shown = set()
 
     def takes(self, began: int) -> bool:
-        """Whether this pass is among those that are read."""
+        """Returns whether a pass that began now is sampled, within the limits on passes and bytes a second."""
         if began < self._next:
             return False
         self._next = began + max(NS // MAX_PASSES, NS * self._size // MAX_BYTES)
         return True
 
     def add(self, began: int, ended: int, steps: list[Trail]) -> None:
-        """`steps` are the good ones of a pass, in order."""
+        """Records the shapes of a pass's good answers, `steps`, and stores examples that lost content."""
         rows = []
         self._size = sum(len(trail.answer.body) for trail in steps if trail.answer)
         for i, (step, trail) in enumerate(zip(self._journey.steps, steps, strict=False)):

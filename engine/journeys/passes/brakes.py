@@ -19,11 +19,11 @@ class Brakes:
         self._brakes: dict[tuple[Origin, float], Brake] = {}
 
     def engage(self, servers: Servers, on_blind_spot: Callable[[int, int], None]) -> None:
-        """Journeys that share `servers` keep their rates while one of them gets answers."""
+        """Turns the brakes on. Journeys that share `servers` keep their rates while one of them gets answers."""
         self._share, self._servers, self._on_blind_spot = SHARE, servers, on_blind_spot
 
     def at(self, origin: Origin, timeout: float) -> Brake:
-        """Requests with another timeout, such as those of data checks, get another brake."""
+        """Returns the brake for an address. Requests with another timeout, such as data checks, get another."""
         brake = self._brakes.get((origin, timeout))
         if brake is None:
             server = self._servers[origin.usual]

@@ -19,15 +19,15 @@ def needed_for(rate: float) -> float:
 
 
 def shortfall(capacity: float, rate: float) -> str:
-    """A capacity above the rate can still be too low, so the sentence names the reserve."""
+    """Says in words that the capacity is too low. It names the reserve, as it may still exceed the rate."""
     return (
         f"The application completes the journey at most {capacity:.3g} times per second. "
         f"To catch up after a fault at a rate of {rate:g}/s, it must be able to complete {needed_for(rate):.3g}/s."
     )
 
 
-async def lacking(rate: float, perform: Round) -> float | None:
-    """The capacity in passes per second if it is too low for `rate`, else None.
+async def measure_low_capacity(rate: float, perform: Round) -> float | None:
+    """Measures the capacity in passes per second, and returns it if it is too low for `rate`, else None.
 
     A round without a gain is made twice, since a cold cache or a busy machine may have slowed it.
     """

@@ -4,7 +4,7 @@ from engine.journeys import Effect, Journey, Request
 from engine.journeys.sites import Origin, Sites, split_url
 
 
-def required(journey: Journey, service: str, sites: Sites) -> list[list[int]]:
+def required_effects(journey: Journey, service: str, sites: Sites) -> list[list[int]]:
     """Returns for each effect the positions of those that it requires. A mark must be in one of them.
 
     Without `requires`, an effect at another party requires those in the application's own store. One of these is
@@ -24,13 +24,13 @@ def required(journey: Journey, service: str, sites: Sites) -> list[list[int]]:
     sees_failed_passes = not any(journey.ids_of(effects[i]) for i in own)
     usual = own if sees_failed_passes and not all(effects[i].may_be_lost for i in own) else []
 
-    def of(effect: Effect) -> list[int]:
+    def required_by(effect: Effect) -> list[int]:
         if effect.requires:
             return [names.index(effect.requires)]
         comes_first = any(effects[i].requires == effect.name for i in own)
         return usual if effect.request and not (is_own(effect) or effect.may_be_lost or comes_first) else []
 
-    return [of(effect) for effect in effects]
+    return [required_by(effect) for effect in effects]
 
 
 def _party(request: Request, service: str, sites: Sites) -> str | Origin:

@@ -13,7 +13,7 @@ from engine.journeys import recorded
 from engine.journeys.passes.trails import Trail
 from engine.journeys.player import Pass, Player
 from engine.journeys.sites import Origin
-from engine.records.causes import Cause, cause_of, reworded
+from engine.records.causes import Cause, cause_of, with_same_cause
 from engine.wire.words import MAX_READ
 
 MIN_OPEN = 10**7  # ns
@@ -60,7 +60,7 @@ class FirstFailures:
         self._store_if_broken(self._recent[-1])
 
     def note_blame(self, began: int, ended: int, outcome: Pass, trail: Trail) -> None:
-        """After an acknowledged write, a 404 may only mean that the write is lost or still waits."""
+        """Records a pass that blamed the user, except a 404 after a write, which may just be lost or waiting."""
         is_explained = outcome.acknowledged and trail.answer and trail.answer.status == 404
         if trail.blame and not is_explained and self._blamed < MAX_BROKEN:
             self._blamed += 1
@@ -74,7 +74,7 @@ class FirstFailures:
                 file.write(orjson.dumps(row) + b"\n")
 
     def _store_if_broken(self, failed: _Failed) -> None:
-        """A reset does not count: the kernel sends one in place of a close if the request was never read."""
+        """Stores a request that got a 5xx or a close. A reset doesn't count: the request was never read."""
         sent, status = failed.trail.sent, failed.trail.answer.status if failed.trail.answer else 0
         is_broken = status >= 500 if status else cause_of(failed.outcome.error) is Cause.CLOSED
         if is_broken and sent and failed.ended - sent >= MIN_OPEN and self._broken < MAX_BROKEN:
@@ -102,7 +102,7 @@ class FirstFailures:
         """Returns the latest request of a pass with its answer, masked."""
         journey = self._player.journey
         line = (journey.steps[-1] if outcome.ok else journey.requests[outcome.request]).line
-        error = reworded(outcome.error, outcome.error.removeprefix(f"{line}: "))
+        error = with_same_cause(outcome.error, outcome.error.removeprefix(f"{line}: "))
         return self._row(began, ended, trail, line, error)
 
     def shown_answer(self, began: int, ended: int, step: int, trail: Trail) -> recorded.FailedPass:

@@ -38,7 +38,7 @@ _JWT_CLAIMS = re.compile(r"eyJ[\w-]+\.([\w-]+)\.")
 
 
 def is_refused(journey: Journey, request: int, error: str) -> bool:
-    """Whether a pass failed at that request because the application, without an error of its own, let no user in."""
+    """Returns whether a pass failed because the application, without an error of its own, let no user in."""
     has_asked = request < len(journey.setup) and any(r.changes_data for r in journey.setup[: request + 1])
     return has_asked and cause_of(error) in REFUSALS
 
@@ -60,7 +60,7 @@ class KeptLogins:
             self._restore()
 
     def _file(self, state: Path) -> Path:
-        """Its name differs for another address, setup or password, and reveals none of them."""
+        """Returns the logins' file. Its name differs for another address, setup or password, and reveals none."""
         journey, context = self._player.journey, self._player.context
         names = (request.service or context.service for request in journey.setup)
         sites = map(context.sites.of_service, names)
@@ -78,7 +78,9 @@ class KeptLogins:
         self._path, player = self._file(self._state), self._player
         forget_expired(self._state)
         stored = credentials.reveal_data(self._state, files.read(self._path) or {})
-        self._saved = {number: login for number, login in stored.get("users", {}).items() if _lasts(login)}
+        self._saved = {
+            number: login for number, login in stored.get("users", {}).items() if _is_still_valid(login)
+        }
         player.slowest_login = stored.get("took", 0.0)
         for user in player.users:
             if login := self._saved.get(str(user.number)):
@@ -88,7 +90,7 @@ class KeptLogins:
                     for secret in _secrets(login):
                         report(secret, User(user.number, is_visitor=True))
 
-    def _restored(self, user: User) -> Json | None:
+    def _restored_login(self, user: User) -> Json | None:
         return self._saved.get(str(user.number)) if user.logins == 1 else None
 
     def note_success(self, user: User) -> None:
@@ -99,14 +101,14 @@ class KeptLogins:
 
         For an error of the server, that is the last resort. The checks of a broken application would log in each time.
         """
-        login = self._restored(user) if user.logged_in else None
+        login = self._restored_login(user) if user.logged_in else None
         if login and (cause_of(failed.error) in REFUSALS or (is_last_try and login["is_proved"])):
             user.logged_in = False
             return True
         return False
 
     def save(self) -> None:
-        """A run goes on without its logins where they can't be written."""
+        """Saves the users' logins, sealed. If they can't be written, the run goes on without that."""
         if not (self._state and self._path):
             return
         users = {
@@ -114,7 +116,9 @@ class KeptLogins:
                 "cookies": user.cookies.dump() if user.cookies else [],
                 "values": user.values,
                 "is_proved": user in self._proved,
-                "at": old["at"] if (old := self._restored(user)) and not old["is_proved"] else time.time(),
+                "at": old["at"]
+                if (old := self._restored_login(user)) and not old["is_proved"]
+                else time.time(),
             }
             for user in self._player.users
             if user.logins
@@ -154,7 +158,7 @@ def _secrets(login: Json) -> set[str]:
     return {value for value in values if isinstance(value, str) and len(value) >= MIN_SECRET}
 
 
-def _lasts(login: Json) -> bool:
+def _is_still_valid(login: Json) -> bool:
     for claims in _JWT_CLAIMS.findall(" ".join(_secrets(login))):
         with suppress(ValueError, TypeError, LookupError):
             if json.loads(base64.urlsafe_b64decode(f"{claims}=="))["exp"] < time.time() + MIN_LEFT:

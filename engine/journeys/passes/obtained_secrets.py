@@ -16,7 +16,7 @@ KEPT = 1000  # the latest secrets of logins, and as many of steps
 
 
 def report(pipe: int, secret: str, *, of_login: bool) -> None:
-    """Never waits: if the pipe is full or the secret is too long for one write, only its shape can mask it."""
+    """Writes a secret into the pipe without waiting. If it doesn't fit, only its shape can mask it later."""
     line = json.dumps([secret, of_login]).encode() + b"\n"
     if len(line) <= select.PIPE_BUF:
         with contextlib.suppress(OSError):
@@ -52,7 +52,7 @@ class ObtainedSecrets:
                     kept.popitem(last=False)
 
     def within(self, text: str) -> list[str]:
-        """The secrets that the text may contain."""
+        """Returns the obtained secrets that the text may contain."""
         with self._lock:
             self.read()
             return [secret for kept in self._kept.values() for secret, part in kept.items() if part in text]

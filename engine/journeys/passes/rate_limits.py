@@ -35,7 +35,7 @@ def may_be_limited(error: str) -> bool:
 
 
 def retry_after(answer: Response) -> float:
-    """The seconds after which the answer allows the next request; 0 if it doesn't say."""
+    """Returns the seconds after which the answer allows the next request, or 0 if it doesn't say."""
     fields = re.findall(r"\b(?:t|reset)=(\d+)", keeping.header(answer, "ratelimit") or "")
     for value in filter(None, (*(keeping.header(answer, n) for n in ("retry-after", *_RESETS)), *fields)):
         with suppress(ValueError, OverflowError):
@@ -47,7 +47,7 @@ def retry_after(answer: Response) -> float:
 
 
 def pauses() -> Iterator[float]:
-    """Growing pauses that last PATIENCE in all. Some limiters count the requests that they reject."""
+    """Yields growing pauses that last PATIENCE in all. Some limiters count the requests that they reject."""
     pause, left = 1.0, PATIENCE
     while left > 0:
         yield min(pause, left)

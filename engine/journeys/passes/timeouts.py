@@ -6,6 +6,6 @@ COLD = 30.0  # seconds for a request that has not been measured yet
 MARGIN = 3  # times as long as it took
 
 
-def fitting(took: float) -> int:
+def timeout_for(took: float) -> int:
     """Returns the seconds that a request needs on a busier machine."""
     return math.ceil(MARGIN * took)

@@ -23,7 +23,7 @@ _NOT_TEXT = re.compile(r"(?is)<(style|script)\b.*?(?:</\1>|\Z)|<[^<>]*+>")
 
 
 def trace_id_of(mark: str) -> str:
-    """The id follows from the mark, so a run does not have to store one for each pass."""
+    """Derives a pass's trace id from its mark, so that a run does not have to store one for each pass."""
     return hashlib.blake2b(mark.encode(), digest_size=16).hexdigest()
 
 
@@ -42,7 +42,7 @@ class Trail:
     blamed: "tuple[str, str, Trail] | None" = None  # line, error and trail of that request, before the login
 
     def traceparent(self) -> bytes:
-        """The header of W3C Trace Context, with a new span id and the flag `sampled`."""
+        """Returns the header of W3C Trace Context, with a new span id and the flag `sampled`."""
         return b"traceparent: 00-%b-%016x-01\r\n" % (self.trace_id.encode(), random.getrandbits(64))
 
     def end_at(self, login: "Trail") -> None:
@@ -52,12 +52,12 @@ class Trail:
 
     @property
     def sent_trace_id(self) -> str:
-        """Differs from `trace_id` where the request has a `traceparent` of its own."""
+        """Returns the trace id that was sent. It differs from `trace_id` if the request has its own `traceparent`."""
         found = _TRACE_ID.search(self.request.partition(b"\r\n\r\n")[0])
         return found[1].decode().lower() if found else ""
 
     def text(self, line: str, error: str, secrets: Iterable[str]) -> str:
-        """The request and its answer, masked and bounded. `line` stands for a request that was never sent."""
+        """Returns the request and its answer, masked and shortened. `line` stands for one that was never sent."""
         mask = Masker({*secrets, *self.secrets, *header_secrets(self.request, self.answer)})
         sent = self.request.partition(b" HTTP/1.1\r\n")[0].decode(errors="replace")
         lines, body = [masked_url(mask(sent or line))], ""
@@ -67,16 +67,18 @@ class Trail:
             body = _body(self.answer, mask)
         if error and not (self.answer and cause_of(error) in (*OF_STATUS, Cause.NO_REDIRECT)):
             lines.append(mask(error))
-        return "\n".join([*(_start(line, MAX_LINE) for line in lines), _start(body, MAX_BODY)]).rstrip()
+        return "\n".join(
+            [*(_shorten_safely(line, MAX_LINE) for line in lines), _shorten_safely(body, MAX_BODY)]
+        ).rstrip()
 
     def outline(self, line: str, error: str) -> str:
-        """As `text`, without the answer's body and reason phrase, and without values of earlier answers in the path."""
+        """Returns only the request's `line` and its error or status, without anything that the service wrote."""
         outcome = error or (f"status {self.answer.status}" if self.answer else "")
-        return f"{_start(line, MAX_LINE)}\n{_start(outcome, MAX_LINE)}"
+        return f"{_shorten_safely(line, MAX_LINE)}\n{_shorten_safely(outcome, MAX_LINE)}"
 
 
 def header_secrets(request: bytes, answer: Response | None) -> set[str]:
-    """What a server may repeat in a body: the logins and cookies of a request and its answer."""
+    """Returns the logins and cookies of a request and its answer, which a server may repeat in a body."""
     pairs = keeping.headers(request.partition(b"\r\n\r\n")[0])
     found = {value.rpartition(" ")[2] for name, value in pairs if is_secret_header(name, value)}
     lines = [value for name, value in pairs if name.lower() == "cookie"]
@@ -86,7 +88,7 @@ def header_secrets(request: bytes, answer: Response | None) -> set[str]:
 
 
 def _body(answer: Response, mask: Masker) -> str:
-    """Of an HTML page only the text, because its start is mostly styles."""
+    """Returns an answer's body, masked. Of an HTML page it keeps only the text, as its start is mostly styles."""
     text = text_of(answer.body[:MAX_READ], answer.content_type)
     if "\0" in text:
         return "(binary data)"
@@ -96,8 +98,8 @@ def _body(answer: Response, mask: Masker) -> str:
     return mask(text)
 
 
-def _start(text: str, limit: int) -> str:
-    """Replaces control characters, with which an answer could take over a terminal."""
+def _shorten_safely(text: str, limit: int) -> str:
+    """Shortens text and replaces control characters, with which an answer could take over a terminal."""
     text = text.strip().replace("\r\n", "\n")
     shown = "".join(c if c.isprintable() or c in "\n\t" else " " for c in text[:limit])
     return shown + MASK if len(text) > limit else shown

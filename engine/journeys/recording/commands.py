@@ -13,7 +13,7 @@ from pathlib import Path
 from engine.errors import BadInput, Problem, Refused, Unreachable
 from engine.exchange import browser
 from engine.exchange.journeys import MAX_BYTES, Paste, proposal
-from engine.exchange.journeys.calls import parsed
+from engine.exchange.journeys.calls import parse_json
 from engine.exchange.journeys.draft import Draft
 from engine.experiment.journey_reader import MAX_REQUESTS
 from engine.formats import document
@@ -39,8 +39,8 @@ READY, FAILED, NOT_PLAYED = 0, 1, 2
 
 
 def init(arguments: Namespace) -> int:
-    output = _writable(arguments.output or OUTPUT, force=arguments.force)
-    arguments.url = urls.of_argument(arguments.url)
+    output = _require_writable(arguments.output or OUTPUT, force=arguments.force)
+    arguments.url = urls.resolve_argument(arguments.url)
     if not (arguments.source or arguments.store) and survey.is_store(arguments.url):
         return _write_cluster(arguments.url, output, _ssh(arguments), force=arguments.force)
     service, stores = _services(arguments)
@@ -50,8 +50,8 @@ def init(arguments: Namespace) -> int:
             raise BadInput([Problem("--var", f"Write NAME=VALUE for {wrong[0]}.")])
         with arguments.source.open("rb") as file:
             source = file.read(MAX_BYTES + 1)
-        if exchanges.is_of_tests(data := parsed(source)):
-            recorded = _suggested(data, service, stores)
+        if exchanges.is_of_tests(data := parse_json(source)):
+            recorded = _suggest_journeys(data, service, stores)
         else:
             paste = survey.read(source, service, stores, dict(text.split("=", 1) for text in arguments.var))
             _check(paste, service, stores)
@@ -61,10 +61,12 @@ def init(arguments: Namespace) -> int:
 
 
 def record(arguments: Namespace) -> int:
-    """All that can be refused is checked before a person records."""
-    har = arguments.har and _writable(arguments.har, force=arguments.force)
+    """Records a browser or a test command, and writes its journeys. What can be refused is checked first."""
+    har = arguments.har and _require_writable(arguments.har, force=arguments.force)
     output = (
-        None if har and not arguments.output else _writable(arguments.output or OUTPUT, force=arguments.force)
+        None
+        if har and not arguments.output
+        else _require_writable(arguments.output or OUTPUT, force=arguments.force)
     )
     if har and output and har.resolve() == output.resolve():
         raise BadInput([Problem("--har", "Use different files for --har and -o.")])
@@ -76,7 +78,7 @@ def record(arguments: Namespace) -> int:
         browser.find()
     service, stores = _services(arguments)
     page = front_page.find(service, may_look_around=True)
-    with survey.learning(page.service, stores) if output else nullcontext() as watched:
+    with survey.learn_calls(page.service, stores) if output else nullcontext() as watched:
         data = _run_tests(command, page.service) if command else _browse(arguments.url)
     recording = json.dumps(data)
     if har:
@@ -85,7 +87,7 @@ def record(arguments: Namespace) -> int:
     if not output:
         return READY
     if command:
-        return _write_file(page, _suggested(data, service, stores), stores, output, arguments, watched)
+        return _write_file(page, _suggest_journeys(data, service, stores), stores, output, arguments, watched)
     recorded = [Suggestion(survey.read(recording, service, stores), "")]
     return _write_file(page, recorded, stores, output, arguments, watched)
 
@@ -94,7 +96,7 @@ def _run_tests(command: Sequence[str], service: Target) -> Json:
     _say(f"Recording the requests of {command[0]} to {service.nodes[0].address}.")
     data, notes = running.record(command, service)
     _say(f"Recorded {count(len(data['log']['entries']), 'request')}.")
-    _note(notes)
+    _print_notes(notes)
     return data
 
 
@@ -105,9 +107,9 @@ def _browse(url: str) -> Json:
     return browser.record(survey.whole_url(url))
 
 
-def _suggested(recording: Json, service: Target, stores: Sequence[Target]) -> list[Suggestion]:
+def _suggest_journeys(recording: Json, service: Target, stores: Sequence[Target]) -> list[Suggestion]:
     found = choice.suggest(recording)
-    _note(found.notes)
+    _print_notes(found.notes)
     own = (one._replace(paste=proposal.for_service(one.paste, service, stores)) for one in found.journeys)
     if journeys := [one for one in own if one.paste.calls]:
         return journeys
@@ -153,7 +155,7 @@ def _services(arguments: Namespace) -> tuple[Target, list[Target]]:
 
 def _store(url: str) -> Target:
     try:
-        store = served_url.serving(urls.of_argument(url)).service
+        store = served_url.service_at_url(urls.resolve_argument(url)).service
     except BadInput:
         raise BadInput(
             [Problem("--store", "Enter a URL such as postgres://app:env:PASSWORD@localhost/shop.")]
@@ -184,7 +186,7 @@ def _write_cluster(url: str, output: Path, ssh: SshOption | None, *, force: bool
     services = sorted(found.services, key=lambda one: one is not found.main)
     for one in services:
         _say("\n".join([f"Found {one.service.name}: {one.about or one.service.kind}", *listing.lines(one)]))
-    _note([*notes, *(one.advice for one in services if one.advice)])
+    _print_notes([*notes, *(one.advice for one in services if one.advice)])
     usable = [
         front_page.with_connection(one.service, port_only=True) if one.missing else one.service
         for one in services
@@ -204,7 +206,10 @@ def _write_file(
     arguments: Namespace,
     watched: Behind | None = None,
 ) -> int:
-    """`watched` is what the application called while it was recorded."""
+    """Proves the journeys, writes the file for `assess`, and returns the exit status.
+
+    `watched` is what the application called while it was recorded.
+    """
     pastes = [each.paste for each in recorded]
     is_declined = bool(pastes and not _is_allowed(pastes, ask=not arguments.yes and sys.stdin.isatty()))
     cluster = survey.in_cluster(page.service)
@@ -218,12 +223,17 @@ def _write_file(
         stores = hidden_calls.without_calls(watched)
     page = page._replace(notes=(*page.notes, *map(": ".join, cluster.problems.items())))
     if recorded and not is_declined:
-        journeys, behind = proving.prove(page, recorded, stores, _tell)
+        journeys, behind = proving.prove(page, recorded, stores, _print_progress)
     else:
-        visited, behind = survey.play(page, None, stores, survey.learning(page.service, stores), _tell)
+        visited, behind = survey.play(
+            page, None, stores, survey.learn_calls(page.service, stores), _print_progress
+        )
         why = "The journey was not replayed."
-        journeys = [(survey.unplayed(one.paste, page.service, stores, why), one.source) for one in recorded]
-        journeys = proving.named(journeys[: choice.MAX_JOURNEYS]) or [(visited, "")]
+        journeys = [
+            (survey.propose_without_replay(one.paste, page.service, stores, why), one.source)
+            for one in recorded
+        ]
+        journeys = proving.give_distinct_names(journeys[: choice.MAX_JOURNEYS]) or [(visited, "")]
     behind.outside |= {each.service.name: list(each.elsewhere) for each in cluster.services if each.elsewhere}
     if ssh := _ssh(arguments):
         before, behind.services = behind.services, ssh.in_services(behind.services)
@@ -236,7 +246,7 @@ def _write_file(
     file = shlex.quote(str(output))
     _write(output, survey_file.text_of(journeys, behind, file), force=arguments.force)
     _report([played for played, _ in journeys], behind)
-    _note(behind.advice)
+    _print_notes(behind.advice)
     if error := journeys[0][0].error:
         _say(f"Wrote {file}. Check the journey in that file before you start an assessment.")
         print(f"error: The journey could not be verified. {error}", file=sys.stderr)
@@ -246,7 +256,7 @@ def _write_file(
 
 
 def _is_allowed(pastes: Sequence[Paste], *, ask: bool) -> bool:
-    """In a script, to name the recording is to choose its requests."""
+    """Lists the requests that change data, and returns whether to send them. Without `ask`, they are sent."""
     calls = [call for paste in pastes for call in paste.calls]
     changing = [call for call in calls if call.changes_data]
     if pastes[1:]:
@@ -265,7 +275,7 @@ def _is_allowed(pastes: Sequence[Paste], *, ask: bool) -> bool:
 
 
 def _report(journeys: Sequence[Played], behind: Behind) -> None:
-    _note(note for played in journeys for note in played.notes)
+    _print_notes(note for played in journeys for note in played.notes)
     for service in behind.services:
         if service.depends_on:
             _say(f"{service.name} calls {join(service.depends_on)}")
@@ -283,12 +293,12 @@ def _report(journeys: Sequence[Played], behind: Behind) -> None:
         _say(f"Journey {journey['name']} works: {steps}, data checks: {join(effects) if effects else 'none'}")
 
 
-def _note(notes: Iterable[str]) -> None:
+def _print_notes(notes: Iterable[str]) -> None:
     for note in dict.fromkeys(notes):
         print(f"note: {note}", file=sys.stderr)
 
 
-def _tell(progress: str) -> None:
+def _print_progress(progress: str) -> None:
     _say(f"{progress} …")
 
 
@@ -296,7 +306,7 @@ def _say(text: str) -> None:
     print(text, flush=True)
 
 
-def _writable(file: Path, *, force: bool) -> Path:
+def _require_writable(file: Path, *, force: bool) -> Path:
     if file.is_dir():
         raise Refused(f"{file} is a folder.", "Enter the path of a file instead.")
     if os.path.lexists(file) and not force:
@@ -307,10 +317,10 @@ def _writable(file: Path, *, force: bool) -> Path:
 
 
 def _write(file: Path, text: str, *, force: bool, is_private: bool = False) -> None:
-    def opened(path: str, flags: int) -> int:
+    def open_with_mode(path: str, flags: int) -> int:
         return os.open(path, flags, 0o600 if is_private else 0o666)
 
-    with open(file, "w" if force else "x", encoding="utf-8", opener=opened) as written:
+    with open(file, "w" if force else "x", encoding="utf-8", opener=open_with_mode) as written:
         if is_private and file.is_file():
             file.chmod(0o600)  # of an overwritten one
         written.write(text)

@@ -36,7 +36,9 @@ class FrontPage(NamedTuple):
 
 
 def find(service: Target, *, may_look_around: bool, trusts_path: bool = False) -> FrontPage:
-    """Follows redirects within the service. With `may_look_around`, checks ask a usual health page if there is one.
+    """Finds the page by which to check the service, following its redirects. Raises Unreachable.
+
+    With `may_look_around`, checks ask a usual health page if there is one.
 
     With `trusts_path`, a given page that works is the only one asked, unless it is the start page.
     Actuator's health page replaces the start page, and any page that fails. Raises Unreachable.
@@ -48,30 +50,34 @@ def find(service: Target, *, may_look_around: bool, trusts_path: bool = False) -
             f"The certificate of {service.name} is not trusted, so certificate verification is turned off.",
         )
     given = revealed_path(service.connection.path) or "/"
-    path, answer = _follow(service, given)
+    path, answer = _follow_redirects(service, given)
     status = answer.status or 0
     if (given == "/" or status >= 300) and (pages := served_url.health_pages(service)):
         return _of_health_page(service, pages, path, status, notes)
-    is_chosen = "/" != given == path and status < 300 and (trusts_path or health_pages.is_named(given))
+    is_chosen = (
+        "/" != given == path and status < 300 and (trusts_path or health_pages.looks_like_health_path(given))
+    )
     if may_look_around and not is_chosen and (pages := _usual_health_page(service, given)):
         return _of_health_page(service, pages, path, status, notes)
     if status >= 500:
-        said = f"{answer.url} answers {status}{f': {words}' if (words := _words(service, answer)) else ''}"
+        said = f"{answer.url} answers {status}{f': {words}' if (words := _error_message(service, answer)) else ''}"
         raise Unreachable(f"{said.rstrip('.')}.", "Fix the application, or enter another page.")
     if status < 300:
-        checked = with_connection(service, path=_plain(_path_for_checks(service, given, path, answer)))
+        checked = with_connection(
+            service, path=_without_secret_query(_path_for_checks(service, given, path, answer))
+        )
         return FrontPage(_with_timeout(checked), _request(path), True, notes)
     note = f"{without_secrets(answer.url)} answers {status}, which counts as healthy. Set `path` to a better page."
-    checked = with_connection(service, path=_plain(path), status=[str(status)])
+    checked = with_connection(service, path=_without_secret_query(path), status=[str(status)])
     return FrontPage(checked, _request(path) | {"status": status}, False, (*notes, note))
 
 
-def _words(service: Target, answer: trial.Exchange) -> str:
+def _error_message(service: Target, answer: trial.Exchange) -> str:
     return error_of(answer.body.encode(errors="replace"), {}) if service.quotable else ""
 
 
 def _usual_health_page(service: Target, given: str) -> list[Json]:
-    """As fields of the connection."""
+    """Looks for a usual health page, also at the process's other ports, and returns it as connection fields."""
     if path := health_pages.find(partial(_get, service, timeout=GUESS_TIMEOUT), given):
         return [{"path": path}]
     node = service.nodes[0]
@@ -83,7 +89,7 @@ def _usual_health_page(service: Target, given: str) -> list[Json]:
 
 
 def _path_for_checks(service: Target, given: str, path: str, answer: trial.Exchange) -> str:
-    """Assessments take any path for a health page, except for `/` and one that names a login."""
+    """Returns the path to check. Assessments take any for a health page, except `/` and one that names a login."""
     if health_pages.is_login_page(path, answer) and ("?" in path or not names_login(path)):
         if given == "/" or 200 <= (_get(service, "/").status or 0) < 400:
             return "/"
@@ -98,8 +104,8 @@ def _with_timeout(service: Target) -> Target:
     connection = service.connection
     if connection.timeout or connection.port:
         return service
-    took = _follow(service, revealed_path(connection.path))[1].took or 0.0
-    return with_connection(service, timeout=f"{timeouts.fitting(took)}s") if took > SLOW else service
+    took = _follow_redirects(service, revealed_path(connection.path))[1].took or 0.0
+    return with_connection(service, timeout=f"{timeouts.timeout_for(took)}s") if took > SLOW else service
 
 
 def _of_health_page(
@@ -131,13 +137,13 @@ def _has_unknown_certificate(service: Target) -> bool:
     return any(node.field == "ca" for node in unreachable(service, with_faults=False))
 
 
-def _plain(path: str) -> str:
+def _without_secret_query(path: str) -> str:
     """Drops a query that may have a secret which the connection would not seal."""
     sealed = sealed_path(path)
-    return path if without_secrets(sealed) == templates.shown(sealed) else path.partition("?")[0]
+    return path if without_secrets(sealed) == templates.hide_secrets(sealed) else path.partition("?")[0]
 
 
-def _follow(service: Target, path: str) -> tuple[str, trial.Exchange]:
+def _follow_redirects(service: Target, path: str) -> tuple[str, trial.Exchange]:
     seen = [path]
     while True:
         answer = _get(service, seen[-1])
@@ -152,7 +158,7 @@ def _follow(service: Target, path: str) -> tuple[str, trial.Exchange]:
 
 
 def _redirected_path(answer: trial.Exchange) -> str:
-    """Empty unless the answer redirects within its own site."""
+    """Returns the path to which the answer redirects within its own site, or else ""."""
     location = next((value for name, value in answer.headers if name.lower() == "location"), "")
     try:
         origin, path = split_url(urljoin(answer.url, location))

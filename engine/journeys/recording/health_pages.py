@@ -53,7 +53,7 @@ _NAMED = re.compile(
 _SAYS_WELL = re.compile(r"\b(ok|up|pass|healthy|pong|ready|alive)\b", re.IGNORECASE)
 
 
-def is_named(path: str) -> bool:
+def looks_like_health_path(path: str) -> bool:
     return bool(_NAMED.search(path.partition("?")[0]))
 
 
@@ -62,7 +62,7 @@ def is_login_page(path: str, answer: Exchange) -> bool:
 
 
 def find(get: Get, given: str) -> str:
-    """Returns the path of the best one, or "". The application may lie below a part of the `given` path."""
+    """Returns the path of the best health page, or "". The application may lie below a part of `given`."""
     end = time.monotonic() + PATIENCE
     for path in _candidates(given):
         answer = get(path)
@@ -76,7 +76,7 @@ def find(get: Get, given: str) -> str:
 
 
 def find_of_management(get: Get) -> str:
-    """For another port of the same process. It may belong to another application, so only MicroProfile's answer counts."""
+    """Returns the health path at another port, which may be another application's, so only MicroProfile counts."""
     for path in OF_MANAGEMENT:
         if (answer := get(path)).status is None:  # it speaks no HTTP
             break
@@ -93,7 +93,7 @@ def _candidates(given: str) -> Iterator[str]:
 
 
 def _is_health_page(get: Get, path: str, answer: Exchange) -> bool:
-    """Many applications answer any path with their start page, and some have a page for any name."""
+    """Returns whether the answer is a real health page, and not what the application answers for any path."""
     reply = _reply(answer)
     if not 200 <= reply.status < 300 or is_login_page(path, answer):
         return False

@@ -11,7 +11,7 @@ from engine.target import Target
 
 
 def without_calls(recorded: Behind) -> list[Target]:
-    """The services behind the entry, so that the replay knows them by the same names and must find their calls anew."""
+    """Returns the services behind the entry without dependencies, so that the replay must find those anew."""
     return [replace(service, depends_on=()) for service in recorded.services[1:]]
 
 
@@ -47,7 +47,7 @@ def notes(hidden: dict[str, list[str]], journeys: Sequence[Played]) -> Iterator[
 
 
 def _example(journeys: Sequence[Played]) -> str:
-    """The deepest fixed path that a step reads most likely names a thing."""
+    """Returns an example for the advice: the mark in the deepest fixed path, which most likely names a thing."""
     steps = (step for played in journeys if played.journey for step in Script(played.journey).steps)
     paths = [step.resource for step in steps if step.call.method == "GET" and "{" not in step.path]
     path = max(filter(None, paths), key=lambda path: path.count("/"), default="")

@@ -6,7 +6,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import Any
 
 from engine.collectors import REGISTRY, WatchedNode
-from engine.collectors.shared.postmortem import NodeSecrets, revealed
+from engine.collectors.shared.postmortem import NodeSecrets, reveal_secrets
 from engine.errors import EngineError
 from engine.formats import stack_traces
 from engine.formats.json_object import Json
@@ -21,14 +21,14 @@ MAX_QUOTE = 300  # characters
 
 
 @contextmanager
-def watching(
+def collect_new_errors(
     services: Sequence[Target], documents: Sequence[Json], permit_reading: Callable[[Target, Node], None]
 ) -> Iterator[list[str]]:
-    """After the block, the list has each new error behind the name of its service.
+    """Follows the services' logs during the block, then fills the list with each new error and its service.
 
     The secrets in `documents` are masked. `permit_reading` raises Refused for a node that may not be read.
     """
-    collector, secrets = REGISTRY.get("logs")(), frozenset(revealed(documents))
+    collector, secrets = REGISTRY.get("logs")(), frozenset(reveal_secrets(documents))
     errors: list[str] = []
     entries: list[Json] = []
     began: list[int] = []  # the collector takes the block for a fault, and so tells which lines are new
@@ -71,7 +71,7 @@ def watching(
 
 
 def _quotes(entries: Sequence[Json]) -> Iterator[str]:
-    """Many workers log a failed job as a warning."""
+    """Yields the first line of each new error or warning. Many workers log a failed job as a warning."""
     for entry in entries:
         data = entry["data"]
         if data.get("new") and "text" in data and data["level"] != "info":

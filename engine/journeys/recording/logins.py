@@ -26,7 +26,7 @@ _LOGIN_TOKEN = re.compile(  # the words of a variable, without any such as `paym
 
 
 def is_login(draft: Draft) -> bool:
-    """A login shows a credential or gives a token. A path such as `/sessions` alone is not enough."""
+    """Returns whether the request shows a credential or gives a token. A path like `/sessions` is not enough."""
     call, values = draft.call, draft.values()
     texts = {value.name: value.text for value in values if value.where in ("body", "query")}
     gives_token = any(_LOGIN_TOKEN.fullmatch(" ".join(words_of(name))) for name in call.gives) or (
@@ -55,12 +55,12 @@ def is_login(draft: Draft) -> bool:
 
 
 def asks_for_token(draft: Draft) -> bool:
-    """As OAuth 2.0 has it."""
+    """Returns whether the request asks for an OAuth 2.0 token."""
     return any(value.name == "grant_type" for value in draft.values())
 
 
 def basic_login(draft: Draft) -> tuple[str, str] | None:
-    """The name and password in its header Authorization."""
+    """Returns the name and password in the request's header Authorization, or None."""
     scheme, _, encoded = draft.call.header("authorization").partition(" ")
     try:
         name, _, password = base64.b64decode(encoded).decode().partition(":")
@@ -70,7 +70,7 @@ def basic_login(draft: Draft) -> tuple[str, str] | None:
 
 
 def basic_sign_ups(drafts: Sequence[Draft]) -> list[Draft]:
-    """The first requests, where they create the accounts whose name and password the others send."""
+    """Returns the first requests, if they create the accounts whose name and password the others send."""
     used = {login for draft in drafts if (login := basic_login(draft))}
 
     def signs_up(draft: Draft) -> bool:
@@ -81,7 +81,7 @@ def basic_sign_ups(drafts: Sequence[Draft]) -> list[Draft]:
 
 
 def last_of_login(drafts: Sequence[Draft]) -> Draft | None:
-    """The first login, or its last step if it has several: a password after the name, a code, a token."""
+    """Returns the first login, or its last step if it has several: a password after the name, a code, a token."""
     last = next((draft for draft in drafts if is_login(draft)), None)
     for draft in drafts[drafts.index(last) + 1 :] if last else ():
         if is_login(draft) or (draft.writes and _SECOND_STEP.search(draft.resource)):

@@ -67,12 +67,12 @@ class Passes:
         return self.sent - self._sent_before < MAX_PASSES and (now_ns() - self._began) / NS < PATIENCE
 
     def _read(self, document: Json) -> Journey:
-        """The first pass may start the application. The default timeout waits for the measurement."""
+        """Parses the journey, with a timeout that allows for a cold start until the requests have been measured."""
         journey = journeys.read(document)
         if self.sent and journey.timeout != TIMEOUT:
             return journey
         is_measured = sum(trial.ok for trial in self.trials) > 1
-        needed = timeouts.fitting(self.slowest) if is_measured else timeouts.COLD
+        needed = timeouts.timeout_for(self.slowest) if is_measured else timeouts.COLD
         return replace(journey, timeout=max(journey.timeout, needed))
 
     def _login_for(self, journey: Journey) -> _Login | None:
@@ -84,7 +84,10 @@ class Passes:
             logins.hand_over(journey, self.services, [login.user, self.reader])
 
     async def one(self, document: Json, *, effects: bool = False, again: bool = False) -> Played:
-        """A refusal with a good status fails it, too. For `again`, see `perform`."""
+        """Plays one pass, with a kept login if it may. A refusal with a good status fails it too.
+
+        For `again`, see `perform`.
+        """
         journey, failed = self._read(document if effects else document | {"effects": []}), self._failed
         may_keep = self._lasts or (failed is not None and not _may_use_up_token(journey))
         if may_keep and (login := self._login_for(journey)):
@@ -136,7 +139,7 @@ class Passes:
             return error
         secrets = {secret for one in sent for secret in context.secrets(user, one.values)}
         secrets |= {secret for one in sent for secret in trails.header_secrets(one.data, one.answer)}
-        return refusals.quoting(error, answer, secrets, of_login=i < len(journey.setup))
+        return refusals.add_message(error, answer, secrets, of_login=i < len(journey.setup))
 
     def _count(self, passes: int, sent: Sequence[Sent]) -> None:
         answers = [one.answer for one in sent if one.answer and self.sent]
@@ -144,16 +147,16 @@ class Passes:
         self.sent, self.slowest = self.sent + passes, max([self.slowest, *took])
 
     async def two(self, document: Json, *, at_once: bool = True, users: int = 1) -> Seen:
-        """By one user or by two, as in a run. Passes `at_once` begin each step together, and must share the login."""
+        """Plays two passes by one user or two. Passes `at_once` begin each step together, and must share the login."""
         journey = self._read(document | {"effects": [], "users": users})
         if users == 1 and (login := self._login_for(journey)):
-            seen = await self._two(journey, at_once, login.user)
+            seen = await self._play_pair(journey, at_once, login.user)
             self._lasts = seen.failed is None
             if self._lasts:
                 return seen
-        return await self._two(journey, at_once, User(0))
+        return await self._play_pair(journey, at_once, User(0))
 
-    async def _two(self, journey: Journey, at_once: bool, user: User) -> Seen:
+    async def _play_pair(self, journey: Journey, at_once: bool, user: User) -> Seen:
         sent, before = list[Sent](), max(user.logins, 1)
         player, marks = Player(journey, self.services, sent.append), Marks.new()
         player.users[0], in_step = user, asyncio.Barrier(2)
@@ -182,7 +185,7 @@ class Passes:
 
 
 def _may_use_up_token(journey: Journey) -> bool:
-    """Whether a step sends a value of the setup elsewhere than in the header Authorization."""
+    """Returns whether a step sends a value of the setup elsewhere than in the header Authorization."""
     kept = {name for request in journey.setup for name in request.keep}
     others = [
         replace(step, headers={n: v for n, v in step.headers.items() if n.lower() != "authorization"}).sent

@@ -61,7 +61,9 @@ async def prove(
     Effects are searched in the `others`, and in what `stores` returns. It is called in a thread, after good passes.
     """
     proposed = proposal.propose(paste, service, others)
-    unmarked = partial(unique.unmarked, paste, lambda one: proposal.propose(one, service, others).document)
+    unmarked = partial(
+        unique.propose_without_mark, paste, lambda one: proposal.propose(one, service, others).document
+    )
     proof = await prove_document(
         proposed.document,
         service,
@@ -69,7 +71,7 @@ async def prove(
         stores,
         is_proposed=True,
         unmarked=unmarked,
-        pages=referers.of_reads(paste.calls),
+        pages=referers.referers_of_reads(paste.calls),
     )
     return with_notes(proof, proposed.notes)
 
@@ -90,7 +92,7 @@ async def prove_document(
     unmarked: Callable[[], Json] | None = None,
     pages: Mapping[str, str] = {},
 ) -> Proof:
-    """The same for a journey. In one that `is_proposed`, the effects, the mark's place and the rate may change, too.
+    """Plays and corrects a journey until it works. If it `is_proposed`, its effects, mark and rate may change too.
 
     `unmarked` returns the journey with its recorded values, for a service that refuses the mark.
     `pages` has the recorded Referers that the journey leaves out.
@@ -134,16 +136,16 @@ class _Replay:
         self.document = script.document()
         self.notes += notes
 
-    def _show(self, played: Played) -> None:
+    def _make_deciding_trial(self, played: Played) -> None:
         self._passes.trials.sort(key=lambda trial: trial is played.trial)
 
     async def play_twice(self) -> str:
-        """Until two passes in a row are good and need no correction. Returns the error of the last one."""
+        """Plays and corrects until two passes in a row are good. Returns the last error, or ""."""
         self._good, played = [], await self._passes.one(self.document)
         while True:
             self._latest = played
             script, seen, mark = Script(self.document), played.seen, played.trial.mark
-            notes = by_answers.kept_values(script, seen) or by_answers.waits(script, seen)
+            notes = by_answers.correct_kept_values(script, seen) or by_answers.add_polling(script, seen)
             if played.trial.ok and not notes:
                 by_answers.require_likeness(script, seen, mark)
                 self._adopt(script)
@@ -152,7 +154,7 @@ class _Replay:
                     return ""
             elif not self._passes.may_go_on:
                 return played.trial.error or "The journey still needed corrections after the last attempt."
-            elif notes := notes or by_answers.loosened(script, seen, mark):
+            elif notes := notes or by_answers.loosen_conditions(script, seen, mark):
                 self._good.clear()
                 self._adopt(script, notes)
             elif better := await self._with_other_values(seen):
@@ -164,17 +166,17 @@ class _Replay:
             played = await self._passes.one(self.document)
 
     def _reject(self, played: Played) -> None:
-        """Lets runs fail on that refusal, too."""
+        """Adds the conditions that make runs fail on this hidden refusal, too."""
         script, seen = Script(self.document), played.seen
         if seen.failed is not None and seen.refusal and seen.cause is Cause.HIDDEN_ERROR:
             script.drafts[seen.failed].good |= likeness.refusal(
                 script.drafts[seen.failed], seen.refusal, seen.before(seen.failed)
             )
             self._adopt(script)
-        self._show(played)
+        self._make_deciding_trial(played)
 
     async def _with_other_values(self, seen: Seen) -> Played | None:
-        """The first pass that gets past the refusal with a Referer, a unique value, or one of an earlier answer."""
+        """Tries a Referer, unique values and earlier answers' values, and returns the first pass past the refusal."""
         script = Script(self.document)
         choices: Iterable[referers.Choice | unique.Choice | token_sources.Source] = chain(
             referers.choices(script, seen, self._pages),
@@ -192,7 +194,7 @@ class _Replay:
         return None
 
     async def move_mark(self, unmarked: Callable[[], Json]) -> bool:
-        """After a refusal of the request with the mark. Returns whether the journey works with it elsewhere, or without."""
+        """Moves or drops a refused mark, and returns whether the journey works then."""
         refused, document, notes = self._latest, self.document, self.notes
         if not refused or not (draft := unique.refused_with_mark(Script(document), refused.seen)):
             return False
@@ -209,7 +211,7 @@ class _Replay:
         )
         if await self.play_twice():
             self.document, self.notes = document, notes
-            self._show(refused)
+            self._make_deciding_trial(refused)
             return False
         for choice in islice(unique.carriers(Script(self.document)), MAX_FIELDS):
             if journeys.read(self.document).sends("mark"):
@@ -224,17 +226,17 @@ class _Replay:
         """Raises the default timeout where a request took half of it."""
         took = self._passes.slowest
         if 2 * took > TIMEOUT and journeys.read(self.document).timeout == TIMEOUT:
-            self.document |= {"timeout": f"{(seconds := timeouts.fitting(took))}s"}
+            self.document |= {"timeout": f"{(seconds := timeouts.timeout_for(took))}s"}
             self.notes.append(
                 Problem("", f"A request takes {took:.2g} s, so the timeout is now {seconds} s.")
             )
 
     async def play_together(self) -> str:
-        """Returns why passes that overlap fail, whatever is changed."""
+        """Plays two passes at once and corrects their conflicts. Returns why they still fail, or ""."""
         if (seen := await self._passes.two(self.document)).failed is None:
             return ""
         script = Script(self.document)
-        changes = [(script, by_answers.fetched_anew(script, seen))]
+        changes = [(script, by_answers.refetch_token_each_pass(script, seen))]
         for choice in islice(unique.carriers(Script(self.document), in_url=True), 2):
             script = Script(self.document)
             changes.append(
@@ -276,12 +278,12 @@ class _Replay:
 
     @property
     def _took(self) -> float:
-        """The seconds that the steps of the faster good pass took."""
+        """Returns the seconds that the steps of the faster good pass took."""
         steps = ([one for one in played.trial.exchanges if one.part == "steps"] for played in self._good)
         return min(sum(one.took or 0 for one in exchanges) for exchanges in steps)
 
     async def _two_good(self, document: Json) -> list[Played]:
-        """Empty unless both are."""
+        """Plays two passes in a row, and returns them if both are good, or else none."""
         if not self._passes.may_go_on or not (first := await self._passes.one(document)).trial.ok:
             return []
         return [first, second] if (second := await self._passes.one(document)).trial.ok else []
@@ -344,7 +346,7 @@ class _Replay:
         return arrivals
 
     async def _renew_own_ids(self) -> None:
-        """Where no data shows whether a worker drops repeats, the name of an ID decides."""
+        """Makes IDs unique whose names say that they identify the request, where no data shows dropped repeats."""
         for choice in islice(unique.keys(Script(self.document)), MAX_KEYS):
             script, (value,) = Script(self.document), choice.values
             draft = script.drafts[choice.position]
@@ -360,7 +362,7 @@ class _Replay:
                 self._good = good
 
     def _why_no_effect(self) -> str:
-        if stores := [each.name for each in self._passes.services if kinds.of(each.kind).stores]:
+        if stores := [each.name for each in self._passes.services if kinds.facts_of(each.kind).stores]:
             return (
                 f"No data check was added: the test data was not found in {join(stores)}. "
                 "Check that the application stores these requests."
@@ -370,11 +372,13 @@ class _Replay:
     async def find_effects(self) -> str:
         """Adds the places that show the passes, and checks all effects by one more. Returns the error of that."""
         document, found, notes = await self._search()
-        own, self.found = arriving.joined(document.pop("effects", []), found, are_guesses=self._is_proposed)
+        own, self.found = arriving.merge_effects(
+            document.pop("effects", []), found, are_guesses=self._is_proposed
+        )
         self.document, self.notes = document, [*self.notes, *notes]
         if not own and not self.found:
             await self._renew_own_ids()
-            self._show(self._good[-1])
+            self._make_deciding_trial(self._good[-1])
             if any(draft.writes for draft in Script(document).steps):
                 self.notes.append(Problem("", self._why_no_effect()))
             return ""

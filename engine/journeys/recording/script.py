@@ -61,11 +61,11 @@ class Seen:
             for one in sent
             if (answer := one.answer) and id(one.request) in places
         )
-        return cls(_joined(replies), failed, error, sent[-1].values["mark"] if sent else "")
+        return cls(_join_redirects(replies), failed, error, sent[-1].values["mark"] if sent else "")
 
 
-def _joined(replies: Iterable[tuple[int, Reply]]) -> dict[int, Reply]:
-    """The last answer to each request, with the redirects that led to it."""
+def _join_redirects(replies: Iterable[tuple[int, Reply]]) -> dict[int, Reply]:
+    """Returns the last answer to each request, with the redirects that led to it."""
     found: dict[int, Reply] = {}
     previous = None
     for i, reply in replies:

@@ -56,8 +56,8 @@ class Behind:
 
 
 def find(url: str) -> Discovered:
-    """The web service at this address. Sends nothing. Raises BadInput."""
-    found = served_url.serving(whole_url(url))
+    """Returns the web service at this address, without sending anything. Raises BadInput."""
+    found = served_url.service_at_url(whole_url(url))
     if found.service.kind != "http":
         examples = "such as http://localhost:8000, or of a store, such as nats://localhost?tls=true"
         raise BadInput([Problem("url", f"Enter the address of a web application, {examples}.")])
@@ -65,23 +65,23 @@ def find(url: str) -> Discovered:
 
 
 def is_store(url: str) -> bool:
-    """Whether the address is that of a database or broker. Sends nothing. Raises BadInput.
+    """Returns whether the address is that of a database or broker. Sends nothing. Raises BadInput.
 
     A URL that can't be read counts as one, since the search for its cluster says what is wrong.
     """
     kind = urls.kind_of(whole_url(url))
     if not kind or urls.is_store(kind):
         return True
-    return served_url.is_data_store(served_url.serving(whole_url(url)).service)
+    return served_url.is_data_store(served_url.service_at_url(whole_url(url)).service)
 
 
 def in_cluster(service: Target) -> Discovery:
-    """The Kubernetes workload behind the address of `find`, after all that it calls. It asks their pods."""
+    """Finds the Kubernetes workload behind the service's address and all that it calls, by asking their pods."""
     return serving.behind(service.nodes[0])
 
 
 def at_pods(page: FrontPage, workload: Target) -> FrontPage:
-    """The page stays for the journey. Checks ask it too, unless the pods have a health path."""
+    """Moves the front page to the workload's pods. Checks ask that page too, unless the pods have a health path."""
     given = dump(page.service.connection)
     kept = ("user", "password", "token", *(() if workload.connection.path else ("path", "status")))
     connection = workload.connection.over({name: given[name] for name in kept if name in given})
@@ -89,7 +89,7 @@ def at_pods(page: FrontPage, workload: Target) -> FrontPage:
 
 
 def with_logins(called: Sequence[Target], stores: Sequence[Target]) -> list[Target]:
-    """A store that a person named gives its login to the workload at its address. Other stores are added."""
+    """Gives each named store's login to the called service at its address, and adds the other stores."""
     services = list(called)
     for store in stores:
         addresses = serving.aliases(store.nodes[0])
@@ -109,7 +109,7 @@ def whole_url(url: str) -> str:
 def read(
     source: str | bytes, service: Target, others: Sequence[Target], variables: Mapping[str, str] | None = None
 ) -> Paste:
-    """The requests of a recording that `play` would send. Raises BadInput."""
+    """Returns the requests of a recording that `play` would send. Raises BadInput."""
     paste = proposal.for_service(pastes.read(source, variables), service, others)
     if paste.kind == "openapi":
         message = (
@@ -120,7 +120,7 @@ def read(
 
 
 def line_of(call: Call) -> str:
-    """The request as a person sees it before it is sent."""
+    """Returns the request as a person sees it before it is sent."""
     return f"{call.method} {call.masked(call.url)}"
 
 
@@ -147,27 +147,27 @@ def play(
             return [each for each in behind.services if not each.connection.port_only]
 
         tell("Playing the journey" if paste else "Watching the calls")
-        played = _proved(paste, page.service, others, stores) if paste else _visited(page)
-    notes = (*page.notes, *behind.notes, *played.notes, *_lacking(behind.services))
+        played = _prove_paste(paste, page.service, others, stores) if paste else _visit_front_page(page)
+    notes = (*page.notes, *behind.notes, *played.notes, *_notes_on_missing_access(behind.services))
     return played._replace(notes=tuple(dict.fromkeys(notes))), behind
 
 
-def _proved(paste: Paste, service: Target, others: Sequence[Target], stores: replay.Stores) -> Played:
+def _prove_paste(paste: Paste, service: Target, others: Sequence[Target], stores: replay.Stores) -> Played:
     try:
         proof = asyncio.run(replay.prove(paste, service, others, stores))
     except EngineError as error:
         if paste.kind != "har":  # a paste is corrected and given again, but a recording may be the only one
             raise
-        return unplayed(paste, service, others, str(error))
+        return propose_without_replay(paste, service, others, str(error))
     return Played(proof.document, proof.error, tuple(map(str, proof.notes)), proof.sent)
 
 
-def unplayed(paste: Paste, service: Target, others: Sequence[Target], why: str) -> Played:
+def propose_without_replay(paste: Paste, service: Target, others: Sequence[Target], why: str) -> Played:
     proposed = proposal.propose(paste, service, others)
     return Played(proposed.document, why, tuple(map(str, proposed.notes)))
 
 
-def _visited(page: FrontPage) -> Played:
+def _visit_front_page(page: FrontPage) -> Played:
     journey = {"name": "browse", "steps": [page.request]}
     for visit in range(VISITS):
         time.sleep(APART if visit else 0)  # nothing tells when the watcher has caught up
@@ -178,12 +178,16 @@ def _visited(page: FrontPage) -> Played:
 
 def with_new_drivers(played: Played, before: Sequence[Target], services: Sequence[Target]) -> Played:
     """Updates the notes on what the services lack, after more of their nodes have got a driver."""
-    outdated = _lacking(before)
+    outdated = _notes_on_missing_access(before)
     kept = tuple(note for note in played.notes if note not in outdated)
-    return played if kept == played.notes else played._replace(notes=(*kept, *_lacking(services)))
+    return (
+        played
+        if kept == played.notes
+        else played._replace(notes=(*kept, *_notes_on_missing_access(services)))
+    )
 
 
-def _lacking(services: Sequence[Target]) -> list[str]:
+def _notes_on_missing_access(services: Sequence[Target]) -> list[str]:
     notes = []
     if locked := [each.name for each in services if needs_login(each)]:
         notes.append(
@@ -203,17 +207,17 @@ def needs_login(service: Target) -> bool:
 
 
 def is_outside(address: str) -> bool:
-    """Whether a `host:port` is on another host."""
+    """Returns whether a `host:port` is on another host."""
     with suppress(ValueError):
         return not is_local(split_address(address)[0])
     return False
 
 
 @contextmanager
-def learning(service: Target, others: Sequence[Target]) -> Iterator[Behind]:
-    """For `play`, where no board stores the services. The `others` are kept, whether they are called or not."""
+def learn_calls(service: Target, others: Sequence[Target]) -> Iterator[Behind]:
+    """Watches what the service calls during the block, and then fills the result. All `others` are kept."""
     behind = Behind()
-    with call_learning.watching(service, others) as watch:
+    with call_learning.watch_calls(service, others) as watch:
         yield behind
     learnt = call_learning.learn(watch)
     locked = {one.service.name for one in learnt.found if one.missing or not one.answers}

@@ -16,7 +16,7 @@ WIDTH = 110  # characters of a comment
 
 
 def text_of(journeys: Sequence[tuple[Played, str]], behind: Behind, file: str) -> str:
-    """Each journey has the name of the test that it came from, or ""."""
+    """Returns the YAML of the file for `assess`. Each journey comes with the name of its test, or ""."""
     return "".join(_lines(journeys, behind, file))
 
 
@@ -83,7 +83,7 @@ def _item(mapping: Json, indent: int) -> str:
 
 
 def _entry(key: str, value: Any, indent: int) -> str:
-    """In one line where it fits."""
+    """Returns a key and its value as YAML, in one line if that fits."""
     line = f"{' ' * indent}{key}: {_inline(value)}\n"
     return line if len(line) <= WIDTH or not isinstance(value, dict | list) else _block({key: value}, indent)
 

@@ -17,7 +17,7 @@ from typing import Any
 
 from engine import kinds
 from engine.errors import Refused
-from engine.host.commands import CommandLine, ending
+from engine.host.commands import CommandLine, describe_exit
 from engine.journeys import Effect, store_labels
 from engine.journeys.sending import Failure
 from engine.target import Target
@@ -40,7 +40,7 @@ class NotRead(Failure):
 
 def refuse_unfit(effect: Effect, service: Target) -> None:
     """Raises Refused where the service is not of a kind that the effect can read."""
-    if effect.store_key not in kinds.of(service.kind).stores:
+    if effect.store_key not in kinds.facts_of(service.kind).stores:
         labels = store_labels()
         act = (
             f"run SQL on {service.name}"
@@ -55,14 +55,14 @@ def refuse_unfit(effect: Effect, service: Target) -> None:
 
 
 def why_not_valid(key: str, query: str) -> str:
-    """What is wrong with the text of an effect under a key other than `sql` and `redis`; "" if nothing is."""
+    """Returns what is wrong with an effect's query under a key other than `sql` and `redis`, or ""."""
     reader = next(kind.stores[key] for _, kind in kinds.every() if key in kind.stores)
     check = getattr(pkgutil.resolve_name(reader.partition(":")[0]), "why_not_valid", None)
     return str(check(query)) if check else ""
 
 
 async def entries(effect: Effect, service: Target, prefix: str, since: float = 0.0) -> list[Any]:
-    """The rows or elements, from the leader if one answers: a replica may be behind. Raises Failure or Refused."""
+    """Reads an effect's rows, from the leader if one answers, as a replica may lag. Raises Failure or Refused."""
     refuse_forbidden(service.nodes)
     effect = replace(
         effect,
@@ -70,7 +70,7 @@ async def entries(effect: Effect, service: Target, prefix: str, since: float = 0
         redis=tuple(word.replace("{prefix}", prefix) for word in effect.redis),
         query=effect.query.replace("{prefix}", prefix),
     )
-    read = pkgutil.resolve_name(kinds.of(service.kind).stores[effect.store_key])
+    read = pkgutil.resolve_name(kinds.facts_of(service.kind).stores[effect.store_key])
     if getattr(sys.modules[read.__module__], "READS_SERVICE", False):
         return list(await read(effect, service, since))
     readings, errors = [], []
@@ -87,7 +87,7 @@ async def entries(effect: Effect, service: Target, prefix: str, since: float = 0
 
 
 def _with_newest_mark(readings: list[list[Any]], prefix: str) -> list[Any]:
-    """Of nodes with the same rank, as when a former leader is back, the one that takes the writes has the newest ID."""
+    """Returns the reading with the newest mark. Among nodes of one rank, that node takes the writes."""
     if len(readings) == 1:
         return readings[0]
     mark = re.compile(f"{re.escape(prefix)}[0-9a-f]{{10}}")
@@ -95,7 +95,7 @@ def _with_newest_mark(readings: list[list[Any]], prefix: str) -> list[Any]:
 
 
 async def output_of(command: CommandLine, prefix: str) -> bytes:
-    """What the command prints. Raises Failure or Refused."""
+    """Runs a data check's command, and returns what it prints. Raises Failure or Refused."""
     command = replace(command, command=[word.replace("{prefix}", prefix) for word in command.command])
     with tempfile.TemporaryFile() as output:
         running = command.start({}, output)
@@ -108,6 +108,6 @@ async def output_of(command: CommandLine, prefix: str) -> bytes:
             raise Failure(f"{command.program} prints more than {MAX_BODY >> 20} MiB")
         if status:
             last = excerpt("".join(running.lines()[-1:]), {})
-            raise Failure(f"{ending(status)}{': ' if last else ''}{last}")
+            raise Failure(f"{describe_exit(status)}{': ' if last else ''}{last}")
         output.seek(0)
         return output.read()

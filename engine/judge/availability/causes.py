@@ -8,7 +8,7 @@ import numpy as np
 from engine.experiment import SteadyState
 from engine.formats import text
 from engine.journeys import recorded
-from engine.judge.availability.readings import deciding
+from engine.judge.availability.readings import deciding_samples
 from engine.judge.availability.recovery import Outage, outages
 from engine.judge.recording import Recording
 from engine.judge.result import Cause
@@ -19,10 +19,10 @@ from engine.target.entry import ENTRY
 
 
 def causes(run: Recording) -> list[Cause]:
-    """One for each probe and journey that had an outage, and for writes and reads that met a new error; the earliest first."""
-    probes = (_of_probe(run, i, state) for i, state in enumerate(run.experiment.steady_state))
-    journeys = (of_journey(run, i) for i in range(len(run.journeys)))
-    return sorted([*filter(None, [*probes, *journeys]), *_of_workload(run)], key=lambda cause: cause.at)
+    """Returns the first error of each probe and journey with an outage, and of writes and reads, earliest first."""
+    probes = (_probe_cause(run, i, state) for i, state in enumerate(run.experiment.steady_state))
+    journeys = (journey_cause(run, i) for i in range(len(run.journeys)))
+    return sorted([*filter(None, [*probes, *journeys]), *_workload_causes(run)], key=lambda cause: cause.at)
 
 
 def _first_failure(run: Recording, name: str) -> tuple[int, int] | None:
@@ -54,7 +54,7 @@ def _pass(run: Recording, i: int, due: int) -> Any:
 
 
 def failed_request(run: Recording, i: int) -> str:
-    """The request at which the journey's first failed pass ended; "" if no pass failed, or it was only slow."""
+    """Returns the request at which the journey's first failed pass ended, or "" if none failed or it was slow."""
     state = run.journeys[i]
     failure = _first_failure(run, state.name)
     if failure is None or (first := _pass(run, i, failure[0]))["status"] == Status.OK:
@@ -62,8 +62,8 @@ def failed_request(run: Recording, i: int) -> str:
     return str(state.journey.requests[first["node"] & recorded.REQUEST].line)
 
 
-def of_journey(run: Recording, i: int) -> Cause | None:
-    """The request and the error of its first failed pass."""
+def journey_cause(run: Recording, i: int) -> Cause | None:
+    """Returns the request and the error of the journey's first failed pass, or None without an outage."""
     state = run.journeys[i]
     if (failure := _first_failure(run, state.name)) is None:
         return None
@@ -77,11 +77,11 @@ def of_journey(run: Recording, i: int) -> Cause | None:
     return Cause(what, run.at(ended), error, state.service, "", fault, active, state.name)
 
 
-def _of_probe(run: Recording, i: int, state: SteadyState) -> Cause | None:
+def _probe_cause(run: Recording, i: int, state: SteadyState) -> Cause | None:
     if (failure := _first_failure(run, state.name)) is None:
         return None
     due, ended = failure
-    checks = deciding(run.samples[run.samples["scheduled"] == due], i, state.joins)
+    checks = deciding_samples(run.samples[run.samples["scheduled"] == due], i, state.joins)
     failed = [check for check in checks if check["status"] != Status.OK]
     check = min(failed or checks, key=lambda check: (check["status"] == Status.STANDBY, -check["latency"]))
     slow = f"answered after {text.seconds(check['latency'] / 1e9)}"
@@ -97,8 +97,8 @@ def _of_probe(run: Recording, i: int, state: SteadyState) -> Cause | None:
     )
 
 
-def _of_workload(run: Recording) -> Iterator[Cause]:
-    """Errors that the baseline had, too, are no news. Of several, the most frequent one counts."""
+def _workload_causes(run: Recording) -> Iterator[Cause]:
+    """Yields the most frequent error of the writes and of the reads that the baseline did not have."""
     for kind in run.usual_operations:
         flow = run.operations[kind]
         known = flow.between(0, run.first_injection).error
@@ -115,7 +115,7 @@ def _text(errors: list[str], number: int) -> str:
 
 
 def _fault_at(run: Recording, ns: int) -> tuple[str, bool]:
-    """The faults that were active at that time, and True; else the last one before it, and False."""
+    """Returns the faults that were active at that time and True, or else the last one before it and False."""
     begun = [fault for fault in run.faults if fault.injected_at <= run.at(ns)]
     active = [fault.line for fault in begun if fault.healed_at is None or run.at(ns) <= fault.healed_at]
     if active:

@@ -12,7 +12,7 @@ from engine.faults import REGISTRY as FAULTS
 from engine.faults import FaultTrait
 from engine.formats import text
 from engine.judge.availability.node_recovery import had_worked
-from engine.judge.availability.readings import Readings, of_node
+from engine.judge.availability.readings import Readings, node_readings
 from engine.judge.availability.recovery import in_time
 from engine.judge.expectations import not_tested, sentence
 from engine.judge.recording import Recording
@@ -33,7 +33,7 @@ class Checks(NamedTuple):
 
 
 def limits_during_faults(run: Recording, service: str, expect: Expect) -> list[Judgement]:
-    """Each limit is judged by the worst step, probe and node, so that nothing good makes up for it.
+    """Judges each limit during faults by the worst step, probe and node, so that nothing good makes up for it.
 
     A service of several nodes must answer as a whole, and so must each node that has no fault and worked before.
     """
@@ -46,31 +46,35 @@ def limits_during_faults(run: Recording, service: str, expect: Expect) -> list[J
         return []
     every = [checks for step in steps(run.faults) for checks in _checks(run, service, step)]
     return [
-        _judged(name, bound, [checks for checks in every if checks.faulty == faulty])
+        _judge_limit(name, bound, [checks for checks in every if checks.faulty == faulty])
         for name, bound, faulty in bounds
         if bound
     ]
 
 
 def limits_of_journey(run: Recording, state: JourneyState, expect: Expect) -> list[Judgement]:
-    """Each limit is judged by the worst step."""
+    """Judges a journey's limits during faults, each by the worst step."""
     periods = ([period_of(run, fault) for fault in step] for step in steps(run.faults))
-    every = [Checks("", during(run.readings[state.name], of_step), state.tolerance) for of_step in periods]
+    every = [
+        Checks("", readings_during(run.readings[state.name], of_step), state.tolerance) for of_step in periods
+    ]
     bounds = {"availability": expect.availability_during_faults, "p99": expect.p99_during_faults}
     return [
-        _judged(f"{name} during faults", bound, every, "requests") for name, bound in bounds.items() if bound
+        _judge_limit(f"{name} during faults", bound, every, "requests")
+        for name, bound in bounds.items()
+        if bound
     ]
 
 
 def restarts_node(fault: Fault) -> bool:
-    """Whether chaosboard may restart the node to put the fault in place, and again to roll it back."""
+    """Returns whether chaosboard may restart the node to inject the fault, and again to roll it back."""
     if fault.name not in FAULTS or fault.has(FaultTrait.LEAVES_DOWN):  # then the node's end is the fault
         return False
     return FAULTS.get(fault.name).breaks in RESTARTING
 
 
 def period_of(run: Recording, fault: Fault) -> Period:
-    """From the injection, or from the end of chaosboard's own restart, until the rollback begins."""
+    """Returns a fault's period: from the injection, or the end of chaosboard's restart, to the rollback's start."""
     events = (e.data for e in run.events if e.kind == "fault" and e.data["id"] == fault.id)
     in_place = [data["active_at"] for data in events if data.get("active_at")] if restarts_node(fault) else []
     end = fault.healing_at or fault.healed_at
@@ -78,7 +82,7 @@ def period_of(run: Recording, fault: Fault) -> Period:
 
 
 def steps(faults: Sequence[Fault]) -> list[list[Fault]]:
-    """The faults by step: one with a pulse has `f0.1`, `f0.2` and so on."""
+    """Groups the faults by their step. One with a pulse has the faults `f0.1`, `f0.2` and so on."""
     steps: dict[str, list[Fault]] = {}
     for fault in faults:
         steps.setdefault(fault.id.partition(".")[0], []).append(fault)
@@ -92,20 +96,20 @@ def _checks(run: Recording, service: str, step: Sequence[Fault]) -> Iterator[Che
     began = run.ns(min(fault.injected_at for fault in run.faults))
     for i, state in states:
         probe = f" of {state.name}" if len(states) > 1 else ""
-        yield Checks(probe, during(run.readings[state.name], periods), state.tolerance)
+        yield Checks(probe, readings_during(run.readings[state.name], periods), state.tolerance)
         for n, node in enumerate(nodes):
-            own, place = of_node(run.samples, n, i), f"{probe} on {node.name}"
+            own, place = node_readings(run.samples, n, i), f"{probe} on {node.name}"
             if not had_worked(own.good[own.completed < began]):
                 continue
             hits = [fault for fault in run.faults_on(service) if node.name in fault.nodes]
             if faulty := [period_of(run, fault) for fault in hits if fault in step]:
-                yield Checks(place, during(own, faulty), state.tolerance, faulty=True)
+                yield Checks(place, readings_during(own, faulty), state.tolerance, faulty=True)
             elif not hits and len(nodes) > 1:
-                yield Checks(place, during(own, periods), state.tolerance)
+                yield Checks(place, readings_during(own, periods), state.tolerance)
 
 
-def during(readings: Readings, periods: Sequence[Period]) -> Readings:
-    """The readings that were open in one of the periods."""
+def readings_during(readings: Readings, periods: Sequence[Period]) -> Readings:
+    """Returns the readings that were open in one of the periods."""
     inside = np.zeros(len(readings.good), dtype=bool)
     for start, end in periods:
         inside |= (readings.completed >= start) & (readings.scheduled < end)
@@ -113,7 +117,7 @@ def during(readings: Readings, periods: Sequence[Period]) -> Readings:
 
 
 def _value(checks: Checks, bound: Comparison) -> float | None:
-    """A failed check counts as slow if it took longer than the limit. A quick failure is no answer."""
+    """Returns the checks' availability or p99. A failed check counts for p99 only if it exceeded the limit."""
     scheduled, completed, good, _ = checks.readings
     if bound.measure == "availability":
         return float(in_time(checks.readings, checks.tolerance).good.mean()) if len(good) else None
@@ -122,7 +126,9 @@ def _value(checks: Checks, bound: Comparison) -> float | None:
     return float(np.percentile(counted, 99)) if len(counted) else None
 
 
-def _judged(name: str, bound: Comparison, every: Sequence[Checks], noun: str = "health checks") -> Judgement:
+def _judge_limit(
+    name: str, bound: Comparison, every: Sequence[Checks], noun: str = "health checks"
+) -> Judgement:
     known = [(value, checks.place) for checks in every if (value := _value(checks, bound)) is not None]
     if not every or (len(known) < len(every) and all(bound.holds(value) for value, _ in known)):
         return not_tested(name, "nothing was measured", bound.text())

@@ -27,7 +27,7 @@ class Answers(NamedTuple):
 
 
 def by_header(samples: Samples, probe: int, strings: Sequence[str]) -> Answers | None:
-    """The good checks of one probe by the server that their answers name; None where they came from no balancer."""
+    """Returns one probe's good checks by the server that their answers name, or None without a balancer."""
     named = samples[(samples["probe"] == probe) & (samples["status"] == Status.OK) & (samples["error"] > 0)]
     balanced = balancers(named)
     named = named[np.isin(named["node"], list(balanced))]
@@ -38,14 +38,17 @@ def by_header(samples: Samples, probe: int, strings: Sequence[str]) -> Answers |
 
 
 def balancers(named: Samples) -> set[int]:
-    """The nodes whose answers name more than one server; `named` are good answers that name theirs."""
+    """Returns the nodes whose answers name more than one server. `named` are good answers that name theirs."""
     pairs = np.unique(named["node"].astype(np.int64) << 16 | named["error"])
     nodes, servers = np.unique(pairs >> 16, return_counts=True)
     return set(nodes[servers > 1].tolist())
 
 
 def by_statistics(lines: Iterable[Mapping[str, Any]]) -> Answers | None:
-    """What each server answered between two lines of `engine.run.watchers.balance_watch`; None without two."""
+    """Returns each server's answers between two lines of a balancer's statistics, or None without two.
+
+    `engine.run.watchers.balance_watch` writes these lines.
+    """
     times, names, counts = [], [], []
     before: Mapping[str, int] = {}
     for line in lines:
@@ -59,7 +62,7 @@ def by_statistics(lines: Iterable[Mapping[str, Any]]) -> Answers | None:
 
 
 def by_workload(history: History | None, nodes: Sequence[str]) -> Answers | None:
-    """The operations that each node answered, also a node that answered none; None where the history names no node."""
+    """Returns the operations that each node answered, even none, or None if the history names no node."""
     if history is None or history.columns.node is None:
         return None
     c = history.columns
@@ -78,7 +81,7 @@ def by_workload(history: History | None, nodes: Sequence[str]) -> Answers | None
 def shares(
     answers: Answers, windows: Sequence[tuple[int, int]], start: int, end: int
 ) -> tuple[NodeLoad, ...]:
-    """The answers from `start` to `end` (ns) by server; `windows` are those of the faults. Nothing without answers."""
+    """Returns each server's answers before, during and after the faults' `windows`, from `start` to `end` (ns)."""
     first = min((injected for injected, _ in windows), default=end)
     last = max((healed for _, healed in windows), default=end)
     inside = (answers.times >= start) & (answers.times < end)
@@ -99,7 +102,7 @@ def _node_load(name: str, counts: list[int], totals: list[int]) -> NodeLoad:
 
 
 def answered_while_gone(history: History | None, absences: Iterable[Absence]) -> tuple[AnswersWhileGone, ...]:
-    """How many answers came from each node while it could not answer.
+    """Counts the answers that came from each node while it could not answer.
 
     An answer may have been under way: only operations that were also called within that time count.
     """

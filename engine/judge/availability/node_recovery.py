@@ -8,7 +8,7 @@ from numpy.typing import NDArray
 
 from engine.experiment import Experiment
 from engine.formats import text
-from engine.judge.availability.readings import Readings, of_node
+from engine.judge.availability.readings import Readings, node_readings
 from engine.judge.result import Fault
 from engine.records.samples import Samples
 from engine.records.verdict import Judgement, Verdict
@@ -23,12 +23,12 @@ LAST = 5  # answers right before the fault: a node that gives these works, whate
 
 
 def is_well(good: NDArray[np.bool_]) -> bool:
-    """Whether these answers of one node are those of a node that works."""
+    """Returns whether these answers of one node show that it works: the last and nearly all are good."""
     return bool(len(good)) and bool(good[-1]) and float(good.mean()) >= MIN_GOOD
 
 
 def had_worked(good: NDArray[np.bool_]) -> bool:
-    """Whether a node with these answers before the faults must work after them. One late failure is no excuse."""
+    """Returns whether a node worked before the faults, and so must after them. One late failure is no excuse."""
     return is_well(good[-LAST:]) or (bool(good[-LAST_FAILED:].any()) and float(good.mean()) >= MIN_GOOD)
 
 
@@ -43,7 +43,7 @@ class Lane(NamedTuple):
 
 
 def lanes(experiment: Experiment, services: Sequence[Target]) -> list[Lane]:
-    """Those of a run; `services` are its target and the watched ones."""
+    """Returns each pair of a probe and a node in a run. `services` are its target and the watched ones."""
     by_name = {service.name: service for service in services} | {"": services[0]}
     found = []
     for i, state in enumerate(experiment.steady_state):
@@ -56,23 +56,23 @@ def lanes(experiment: Experiment, services: Sequence[Target]) -> list[Lane]:
     return found
 
 
-def working(candidates: Iterable[Lane], checks: Samples) -> list[Lane]:
-    """The lanes whose node answered these checks well."""
-    return [lane for lane in candidates if is_well(of_node(checks, lane.node, lane.probe).good)]
+def working_lanes(candidates: Iterable[Lane], checks: Samples) -> list[Lane]:
+    """Returns the lanes whose node answered these checks well."""
+    return [lane for lane in candidates if is_well(node_readings(checks, lane.node, lane.probe).good)]
 
 
 def expected_to_work(candidates: Iterable[Lane], before: Samples) -> list[Lane]:
-    """The lanes whose node must work after the faults, by the checks `before` them."""
-    return [lane for lane in candidates if had_worked(of_node(before, lane.node, lane.probe).good)]
+    """Returns the lanes whose node must work after the faults, by the checks `before` them."""
+    return [lane for lane in candidates if had_worked(node_readings(before, lane.node, lane.probe).good)]
 
 
 def down_lanes(candidates: Sequence[Lane], before: Samples, last: Samples, *, recovered: bool) -> list[Lane]:
-    """The lanes whose node worked `before` the faults, and does not in the `last` checks.
+    """Returns the lanes whose node worked `before` the faults, and does not in the `last` checks.
 
     Where the run saw them `recovered`, only a node that failed its very last checks is down.
     """
     answers = {
-        lane: of_node(last, lane.node, lane.probe).good for lane in expected_to_work(candidates, before)
+        lane: node_readings(last, lane.node, lane.probe).good for lane in expected_to_work(candidates, before)
     }
     return [
         lane
@@ -89,7 +89,7 @@ def others_down(why: str, count: int) -> Judgement:
 def node_recovery(
     faults: Iterable[Fault], nodes: Mapping[str, Readings], since: int, began: int, recovered: bool = False
 ) -> Judgement:
-    """Each node that was hit must answer as well as before the first fault, whatever else the service can do.
+    """Judges whether each node that had a fault answers as well as before, whatever the others can do.
 
     `nodes` are the readings of single nodes by name; `since` (monotonic ns) is when the last seconds of the run
     begin, in which they must be well, and `began` when the first fault was injected. A node that did not answer
@@ -120,5 +120,5 @@ def node_recovery(
 
 
 def not_tested() -> Judgement:
-    """Of a run that ended before its nodes had time to recover."""
+    """Returns the inconclusive judgement of a run that ended before its nodes had time to recover."""
     return Judgement(NAME, Verdict.UNKNOWN, "Nodes not tested: the run ended early", EXPECTED, "not tested")

@@ -14,10 +14,10 @@ from engine.formats import text
 from engine.judge import result
 from engine.judge.availability import recovery
 from engine.judge.availability.node_recovery import had_worked
-from engine.judge.availability.readings import Readings, of_node
+from engine.judge.availability.readings import Readings, node_readings
 from engine.judge.availability.recovery import Outage, Recovery, availability, in_time, outages, steady_from
 from engine.judge.expectations import NOT_RECOVERED
-from engine.judge.limits import expect_of, expect_of_journey, named
+from engine.judge.limits import expect_of, expect_of_journey, with_service_name
 from engine.judge.node_states import ended_by_restart
 from engine.judge.recording import Instrument, Recording, subject
 from engine.records.verdict import Judgement, Verdict
@@ -34,13 +34,14 @@ MIN_SLOW = 4.9  # seconds: in a fault of less than 5 s, a circuit breaker may ha
 
 def recoveries(run: Recording) -> dict[str, list[Recovery]]:
     """Returns how each probe and journey saw its service take each fault, by its name."""
-    of_probes = {state.name: _seen_by(run, state) for state in run.experiment.steady_state}
+    of_probes = {state.name: _measure_instrument(run, state) for state in run.experiment.steady_state}
     return of_probes | {
-        state.name: _seen_by(run, state, _unsettled_until(run, state, of_probes)) for state in run.journeys
+        state.name: _measure_instrument(run, state, _unsettled_until(run, state, of_probes))
+        for state in run.journeys
     }
 
 
-def _seen_by(run: Recording, state: Instrument, unsettled: Sequence[int] = ()) -> list[Recovery]:
+def _measure_instrument(run: Recording, state: Instrument, unsettled: Sequence[int] = ()) -> list[Recovery]:
     measured = _recoveries(run, run.readings[state.name], state.tolerance, unsettled)
     spots = read_blind_spots(run.directory, state.name)
     timeout = state.timeout if isinstance(state, SteadyState) else state.journey.timeout
@@ -86,7 +87,7 @@ def _without_own_wait(run: Recording, taken: Recovery, injected: int, checks: Re
 
 
 def figures(run: Recording, state: Instrument, measured: Sequence[Recovery]) -> result.Recovery:
-    """What the result tells of one probe."""
+    """Returns the recovery figures of one probe or journey for the result."""
     return _figures(run, state, run.readings[state.name], measured)
 
 
@@ -95,7 +96,10 @@ def of_nodes(run: Recording, faults: Sequence[result.Fault]) -> Iterator[result.
     hit = {(fault.service, node) for fault in faults for node in fault.nodes}
     by_node: dict[tuple[str, str], list[result.Recovery]] = {}
     for lane in run.lanes if faults else ():
-        state, checks = run.experiment.steady_state[lane.probe], of_node(run.samples, lane.node, lane.probe)
+        state, checks = (
+            run.experiment.steady_state[lane.probe],
+            node_readings(run.samples, lane.node, lane.probe),
+        )
         key = state.service, lane.node_name
         if (key in hit or not checks.good.all()) and had_worked(
             checks.good[checks.completed < run.first_injection]
@@ -153,7 +157,7 @@ def _figures(
 
 
 def _worst(measured: Sequence[Recovery]) -> Recovery | None:
-    """The one that took longest; not to recover is longer than any time."""
+    """Returns the recovery that took longest. Never recovering is longer than any time."""
     broken = [r for r in measured if r.broken]
     longest = max(broken, key=lambda r: float("inf") if r.longest is None else r.longest, default=None)
     return longest or (measured[0] if measured else None)
@@ -174,8 +178,8 @@ def _seconds(ns: int | None) -> float | None:
     return None if ns is None else round(ns / NS, 6)
 
 
-def naming_probes(run: Recording, stated: Sequence[Judgement], measured: Recoveries) -> list[Judgement]:
-    """The judgements, each failed recovery with the probe that took longest.
+def name_slowest_probes(run: Recording, stated: Sequence[Judgement], measured: Recoveries) -> list[Judgement]:
+    """Adds the name of the probe that took longest to each failed recovery.
 
     The only probe of a service is named where it asks for a path, and never recovered.
     """
@@ -198,7 +202,7 @@ def naming_probes(run: Recording, stated: Sequence[Judgement], measured: Recover
 
 
 def steady_at_end(run: Recording, measured: Recoveries) -> list[Judgement]:
-    """Each probe that recovered from the faults, but failed again before the run ended."""
+    """Returns a failure for each probe that recovered from the faults, but failed again before the run ended."""
     stable, failing = int(run.experiment.recovery.stable * NS), []
     for state in () if run.recovered else run.instruments:
         readings = run.readings[state.name]
@@ -210,12 +214,12 @@ def steady_at_end(run: Recording, measured: Recoveries) -> list[Judgement]:
             continue
         why = f"Not in steady state at the end on {run.label(state.name) or state.name}"
         judgement = Judgement(STEADY_AT_END, Verdict.VIOLATED, why, "steady state", NOT_RECOVERED)
-        failing.append(named(subject(state), judgement))
+        failing.append(with_service_name(subject(state), judgement))
     return failing
 
 
 def brought_down(run: Recording) -> list[Judgement]:
-    """Each watched service that was down for the whole of a fault that only slows the target.
+    """Returns a failure for each watched service that was down throughout a fault that only slows the target.
 
     Such a service turns a slow dependency into an outage, which `recover_within` would pass: the rollback ends it.
     """
@@ -236,12 +240,12 @@ def brought_down(run: Recording) -> list[Judgement]:
             why = f"Down for all {lasted} in which {slow} was slow"
             expected = f"answers while {slow} is slow"
             judgement = Judgement(RESPONSIVE, Verdict.VIOLATED, why, expected, f"down for {lasted}")
-            found.setdefault(subject(state), named(subject(state), judgement))
+            found.setdefault(subject(state), with_service_name(subject(state), judgement))
     return list(found.values())
 
 
 def _must_answer(run: Recording, state: Instrument) -> bool:
-    """Whether it is of a watched service without a limit on its availability, or one of its own on its recovery."""
+    """Returns whether it checks a watched service that has no limit on availability, nor its own on recovery."""
     service = state.service
     own, expect = (
         run.experiment.own_limits(service, (run.target, *run.watched)),

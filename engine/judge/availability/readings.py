@@ -38,7 +38,7 @@ class Readings(NamedTuple):
         return Answers(self.scheduled[self.good], (self.completed - self.scheduled)[self.good])
 
     def where(self, chosen: Flags) -> "Readings":
-        """The chosen readings with their answers."""
+        """Returns the chosen readings with their answers."""
         answers, scheduled = self.answers, self.scheduled[chosen]
         if answers is not None:
             bounds = (scheduled[0], scheduled[-1] + 1) if len(scheduled) else (0, 0)
@@ -49,14 +49,14 @@ class Readings(NamedTuple):
 
 
 def readings(samples: Samples, probe: int = 0, mode: str = "any") -> Readings:
-    """The nodes' samples of one probe, joined at each scheduled time.
+    """Joins the nodes' samples of one probe into one reading for each scheduled time.
 
     With `any`, one good node is enough and the earliest good answer counts; a reading is bad when the last
     node has answered badly. With `all`, the latest good answer counts; a reading is bad when the first node
     answers badly.
     With `entry`, only the checks of the entry address count.
     """
-    samples = deciding(samples, probe, mode)
+    samples = deciding_samples(samples, probe, mode)
     scheduled, row, count = np.unique(samples["scheduled"], return_inverse=True, return_counts=True)
     completed = samples["scheduled"] + samples["latency"]
     good = samples["status"] == Status.OK
@@ -76,18 +76,18 @@ def readings(samples: Samples, probe: int = 0, mode: str = "any") -> Readings:
     )
 
 
-def deciding(samples: Samples, probe: int, mode: str) -> Samples:
-    """The samples of one probe that its readings are made of."""
+def deciding_samples(samples: Samples, probe: int, mode: str) -> Samples:
+    """Returns the samples of one probe that its readings are made of."""
     own: Samples = samples[samples["probe"] == probe]
     return own[own["node"] == AT_ENTRY] if mode == "entry" else own
 
 
 def timed_out(samples: Samples, probe: int = 0, mode: str = "any", timeout: float = math.inf) -> Integers:
-    """The scheduled times of the bad readings that ended because chaosboard stopped waiting.
+    """Returns the scheduled times of the bad readings that ended because chaosboard stopped waiting.
 
     A connection that failed only after `timeout` seconds was neither refused nor reset: it never came about.
     """
-    own = deciding(samples, probe, mode)
+    own = deciding_samples(samples, probe, mode)
     never_connected = (own["status"] == Status.CONNECTION) & (own["latency"] / 1e9 >= timeout)
     late = own[np.isin(own["status"], (Status.TIMEOUT, Status.OVERLOAD)) | never_connected]
     if not len(late):
@@ -104,15 +104,15 @@ def sort_by_time(samples: Samples) -> Samples:
     return in_order
 
 
-def of_node(samples: Samples, node: int, probe: int = 0) -> Readings:
-    """The readings of one node alone; a standby that leaves the request to another node is good."""
+def node_readings(samples: Samples, node: int, probe: int = 0) -> Readings:
+    """Returns the readings of one node alone. A standby that leaves the request to another node is good."""
     samples = sort_by_time(samples[(samples["probe"] == probe) & (samples["node"] == node)])
     good = np.isin(samples["status"], (Status.OK, Status.STANDBY))
     return Readings(samples["scheduled"], samples["scheduled"] + samples["latency"], good)
 
 
-def of_operations(history: History) -> Readings:
-    """The operations as readings: an acknowledged one is good. One that never ended is bad when it was called."""
+def operation_readings(history: History) -> Readings:
+    """Returns the operations as readings, good if acknowledged. One that never ended is bad at its call."""
     c = history.columns
     order = np.argsort(c.invoked, kind="stable")
     completed = np.where(c.completed == NEVER, c.invoked, c.completed)

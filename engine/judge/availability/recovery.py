@@ -67,7 +67,7 @@ class Resumed:
 
 
 def in_time(readings: Readings, tolerance: Tolerance) -> Readings:
-    """The readings, of which those slower than the tolerance's `max` or `p99` are bad.
+    """Returns the readings, with those slower than the tolerance's `max` or `p99` marked as bad.
 
     A slow reading is known to be bad when the bound has passed, and is `completed` then.
     """
@@ -81,17 +81,17 @@ def in_time(readings: Readings, tolerance: Tolerance) -> Readings:
 
 
 def outages(readings: Readings) -> list[Outage]:
-    """Every stretch of bad readings, in order; they do not overlap."""
+    """Returns every stretch of bad readings, in order and without overlaps."""
     good = readings.good
     if not len(good):
         return []
     edges = np.diff(np.concatenate(([True], good, [True])).astype(np.int8))
     starts, ends = np.flatnonzero(edges == -1), np.flatnonzero(edges == 1)
-    return _merged(_outage(readings, int(a), int(b)) for a, b in zip(starts, ends, strict=True))
+    return _merge_overlapping(_outage(readings, int(a), int(b)) for a, b in zip(starts, ends, strict=True))
 
 
-def _merged(outages: Iterable[Outage]) -> list[Outage]:
-    """Outages that overlap become one: where answers are late, the next one fails before the last has ended."""
+def _merge_overlapping(outages: Iterable[Outage]) -> list[Outage]:
+    """Merges outages that overlap. If answers are late, the next one fails before the last has ended."""
     merged: list[Outage] = []
     for outage in outages:
         last = merged[-1] if merged else None
@@ -116,12 +116,12 @@ def _outage(readings: Readings, first: int, after: int) -> Outage:
 
 
 def availability(readings: Readings) -> float | None:
-    """The share of good readings; None without any."""
+    """Returns the share of good readings, or None without any."""
     return float(readings.good.mean()) if len(readings.good) else None
 
 
 def measures(readings: Readings) -> dict[str, float | None]:
-    """Every measure of `engine.experiment.tolerance`; latencies in seconds, from the scheduled times.
+    """Returns every measure of `engine.experiment.tolerance`. Latencies are seconds from the scheduled times.
 
     They are those of the good answers of all nodes: a refused connection is fast, and no merit.
     """
@@ -144,7 +144,7 @@ def _between(times: Times, start: int | None, end: int | None) -> Flags:
 
 
 def steady_from(readings: Readings, tolerance: Tolerance, stable: int) -> Flags:
-    """For each reading: is it good, and does the tolerance hold for `stable` ns from it on?
+    """Marks each reading that is good, and from which on the tolerance holds for `stable` ns.
 
     Readings later than `stable` before the last one are False: the end of their window was not recorded.
     A quantile's bound is held as a share: p99 <= b means that at most 1 % are slower than b.
@@ -186,7 +186,7 @@ class Steadiness:
 def measure_recovery(
     steadiness: Steadiness, injected: int, healed: int | None, unsettled_until: int = 0, demoted: int = 0
 ) -> Recovery:
-    """How the service took a fault injected at `injected` and rolled back at `healed` (None: never).
+    """Measures detection and recovery for a fault injected at `injected` and rolled back at `healed`, if ever.
 
     Before `unsettled_until`, other checks show that the service has not got over the fault. So a relapse counts.
     Failures also count if they begin only when the former leader is `demoted`, long after the rollback.
@@ -235,7 +235,7 @@ def _last_relapse(readings: Readings, since: int, until: int) -> int | None:
 
 
 def _slow(readings: Readings, tolerance: Tolerance) -> Flags:
-    """The readings in which a node answered later than a limit, though another one may have been in time."""
+    """Marks the readings in which a node answered later than a limit, even if another one was in time."""
     limits = [limit for measure in ("max", "p99") if (limit := tolerance.bound(measure)) is not None]
     answers = readings.good_answers()
     late = answers.latency > min(limits, default=np.inf) * 1e9
@@ -281,7 +281,7 @@ def _recovery_spans(
 
 
 def _from_healed(readings: Readings, steady: Flags, healed: int | None) -> int | None:
-    """0 where the service was steady already at the rollback."""
+    """Returns the ns from the rollback to steady state: 0 if it was steady already, and None if never."""
     if healed is None:
         return None
     after = np.flatnonzero(readings.scheduled >= healed)
@@ -298,14 +298,14 @@ def _first_answer(readings: Readings, steady: npt.NDArray[np.intp]) -> int:
     return int(readings.completed[steady].min())
 
 
-def resumed(traffic: Readings, injected: int, healing: int) -> Resumed:
-    """When traffic that was stopped at `injected` passed again; the rollback began at `healing`.
+def measure_resumption(traffic: Readings, injected: int, healing: int) -> Resumed:
+    """Returns when traffic that was stopped at `injected` passed again. The rollback began at `healing`.
 
     The first good answer that arrives shows it, also one to a request sent during the fault: after a partition
     a TCP connection goes on at its sender's next retransmission, later than the rule is gone.
     """
     scheduled, completed, good, _ = traffic
-    if not _stopped(traffic, injected, healing):
+    if not _was_stopped(traffic, injected, healing):
         return Resumed(False, None, 0)
     first = np.flatnonzero(good & (completed >= healing))
     at = first[np.argmin(completed[first])] if len(first) else None
@@ -317,8 +317,8 @@ def resumed(traffic: Readings, injected: int, healing: int) -> Resumed:
     return Resumed(True, end, max(end - unanswered, 0))
 
 
-def _stopped(traffic: Readings, injected: int, healing: int) -> bool:
-    """Whether a request sent since the last good answer before `healing` failed, or waits longer than usual."""
+def _was_stopped(traffic: Readings, injected: int, healing: int) -> bool:
+    """Returns whether a request since the last good answer before `healing` failed, or waits unusually long."""
     scheduled, completed, good, _ = traffic
     last = completed[good & (completed < healing)].max(initial=injected)
     waiting = (scheduled >= last) & (scheduled < healing)

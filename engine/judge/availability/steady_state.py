@@ -19,7 +19,7 @@ Window = tuple[int, int | None]  # injected, rolled back: monotonic ns
 def steady_state(
     readings: Readings, tolerance: Tolerance, windows: Sequence[Window], recoveries: Sequence[Recovery]
 ) -> Judgement:
-    """The tolerance over all checks but those from an injection until the service had recovered from it.
+    """Judges the tolerance over all checks, except those from an injection until the recovery from it.
 
     `recoveries` are those of `windows`, one by one. Without a fault all checks of the run count.
     """
@@ -42,7 +42,7 @@ def steady_state(
 
 
 def without_faults(readings: Readings, windows: Sequence[Window], recoveries: Sequence[Recovery]) -> Readings:
-    """The readings that no fault explains: answered before an injection, or after the recovery from it."""
+    """Returns the readings that no fault explains: those before an injection, or after the recovery from it."""
     scheduled = readings.scheduled
     explained = np.zeros(len(scheduled), dtype=bool)
     for (injected, healed), recovery in zip(windows, recoveries, strict=True):
@@ -55,7 +55,7 @@ def without_faults(readings: Readings, windows: Sequence[Window], recoveries: Se
 
 
 def _on_their_way(readings: Readings, injections: Sequence[int]) -> Flags:
-    """The readings that waited for a node at an injection, and were not late yet.
+    """Marks the readings that were waiting for a node at an injection, and were not late yet.
 
     Late is twice the slowest answer before the first fault, plus JITTER: a short baseline has few answers.
     """

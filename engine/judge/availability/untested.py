@@ -20,8 +20,11 @@ EXPECTED = f"at least {text.share(MIN_MADE)} of the checks, also during each fau
 OF_RECOVERY = ("recovers", "recovery after rollback", "nodes recovered", "detects")
 
 
-def lacking(run: Recording) -> dict[str, Judgement]:
-    """For each service with a probe that too often could not check, by its name; the target's is ""."""
+def judge_missing_checks(run: Recording) -> dict[str, Judgement]:
+    """Returns an inconclusive judgement for each service whose probe missed too many checks, by its name.
+
+    The target's name is "".
+    """
     lines = LineTail(run.directory / UNTESTED_FILE).read()
     found: dict[str, Judgement] = {}
     if not lines or run.zero is None:
@@ -43,7 +46,7 @@ def lacking(run: Recording) -> dict[str, Judgement]:
 
 
 def not_scraped(run: Recording) -> list[Judgement]:
-    """For each probe that stayed good on stored measurements, of which none was taken during some fault."""
+    """Returns an inconclusive judgement for each probe that stayed good, but had no scrape during some fault."""
     lines, found = LineTail(run.directory / SAMPLED_FILE).read(), []
     windows = dict(zip((fault.id for fault in run.faults), run.windows, strict=True))
     for i, state in enumerate(run.experiment.steady_state):
@@ -59,8 +62,10 @@ def not_scraped(run: Recording) -> list[Judgement]:
     return found
 
 
-def excused(judgements: Sequence[Judgement], services: dict[str, Judgement]) -> list[Judgement]:
-    """The judgements, but no failed recovery of these `services`: the missing checks may explain it."""
+def excuse_failed_recoveries(
+    judgements: Sequence[Judgement], services: dict[str, Judgement]
+) -> list[Judgement]:
+    """Makes each failed recovery of these `services` inconclusive, since missing checks may explain it."""
     result = []
     for judgement in judgements:
         service, _, name = judgement.name.rpartition(": ")

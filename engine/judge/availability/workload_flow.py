@@ -35,7 +35,7 @@ class Flow(NamedTuple):
 
 
 def flows(ops: Samples, errors: Sequence[str]) -> dict[str, Flow]:
-    """The operations of `ops.bin` by KINDS, without those that the workload's own rules refuse."""
+    """Splits the operations of `ops.bin` into writes and reads, without those that the workload's rules refuse."""
     ops = without_broken_kept(without_refusals(ops, errors))
     ops = ops[np.argsort(ops["scheduled"] + ops["latency"], kind="stable")]
     writes = ops["node"] & WRITE > 0
@@ -84,7 +84,7 @@ class Usual(NamedTuple):
 
     @classmethod
     def of(cls, flow: Flow, start: int, end: int, rate: float) -> "Usual":
-        """`rate` is that of all operations of the workload, per second."""
+        """Summarizes a flow between `start` and `end`. `rate` is that of all the workload's operations, per second."""
         good = flow.between(start, end).good
         spacing = max((end - start) // max(len(good), 1), int(NS / rate))
         return cls(len(good), int((~good).sum()), spacing)
@@ -95,15 +95,15 @@ class Usual(NamedTuple):
 
     @property
     def shortest_pause(self) -> int:
-        """A shorter time without a success is no pause."""
+        """Returns the shortest time without a success, in ns, that counts as a pause."""
         return max(MIN_PAUSE, MIN_MISSED * self.spacing)
 
     def latest(self, flow: Flow, since: int, end: int, stable: int) -> Flow:
-        """The operations that show how the flow is at `end`: none that ended before `since`."""
+        """Returns the operations that show how the flow is at `end`, but none that ended before `since`."""
         return flow.between(max(since, end - max(stable, ENOUGH * self.spacing)), end)
 
     def is_matched_by(self, flow: Flow) -> bool:
-        """Whether these operations succeed about as often as in the baseline."""
+        """Returns whether these operations succeed about as often as in the baseline."""
         if not flow.good.any():
             return False
         share = self.failed / max(self.total, 1)
@@ -112,13 +112,13 @@ class Usual(NamedTuple):
 
 
 def usual_flows(found: dict[str, Flow], start: int, end: int, rate: float) -> dict[str, Usual]:
-    """The baseline of the writes, and of the reads where there were any."""
+    """Returns the baseline of the writes, and of the reads if there were any."""
     usual = {kind: Usual.of(flow, start, end, rate) for kind, flow in found.items()}
     return {kind: one for kind, one in usual.items() if kind == "writes" or one.total}
 
 
 def longest_pause(flow: Flow, since: int) -> tuple[int, int]:
-    """The start and end of the longest time after `since` without a success, of those that ended."""
+    """Returns the start and end of the longest time after `since` without a success, of those that ended."""
     times = np.concatenate(([since], flow.ended[flow.good & (flow.ended > since)]))
     if len(times) < 2:
         return since, since

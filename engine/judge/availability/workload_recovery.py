@@ -14,8 +14,8 @@ WORKS, RECOVERED, PAUSED, REMOVED = "workload works", "workload recovered", "wri
 FINAL = "final read"
 
 
-def worked(run: Recording) -> list[Judgement]:
-    """Whether a write was read back before the baseline, and writes and reads succeeded in it."""
+def judge_baseline(run: Recording) -> list[Judgement]:
+    """Judges whether a write was read back before the baseline, and writes and reads succeeded in it."""
     if run.experiment.workload is None:
         return []
     expected = "writes are acknowledged and can be read in the baseline"
@@ -29,12 +29,16 @@ def worked(run: Recording) -> list[Judgement]:
     return [Judgement(WORKS, Verdict.HELD, figure, expected, figure)]
 
 
-def recovered(run: Recording) -> list[Judgement]:
-    """Whether writes and reads succeed at the end as they did in the baseline."""
-    return [_recovered(run, kind) for kind, usual in run.usual_operations.items() if not usual.never_worked]
+def judge_recovery(run: Recording) -> list[Judgement]:
+    """Judges whether writes and reads succeed at the end as they did in the baseline."""
+    return [
+        _judge_flow_recovery(run, kind)
+        for kind, usual in run.usual_operations.items()
+        if not usual.never_worked
+    ]
 
 
-def _recovered(run: Recording, kind: str) -> Judgement:
+def _judge_flow_recovery(run: Recording, kind: str) -> Judgement:
     usual, expected = run.usual_operations[kind], f"{kind} succeed as in the baseline"
     stable = int(run.experiment.recovery.stable * NS)
     last = usual.latest(run.operations[kind], run.last_rollback, run.end, stable)
@@ -53,7 +57,7 @@ def _recovered(run: Recording, kind: str) -> Judgement:
 
 
 def usual_write_latency(run: Recording) -> float | None:
-    """The median of the writes that were acknowledged before the first fault, in seconds."""
+    """Returns the median seconds of the writes that were acknowledged before the first fault."""
     ops = run.operation_samples
     writes = ops[(ops["node"] >= WRITE) & (ops["status"] == Outcome.OK)]
     before = writes["latency"][writes["scheduled"] + writes["latency"] < run.first_injection]
@@ -61,7 +65,7 @@ def usual_write_latency(run: Recording) -> float | None:
 
 
 def write_pause(run: Recording) -> float | None:
-    """The longest time after an injection without an acknowledged write, in seconds; None where writes went on.
+    """Returns the longest time after an injection without an acknowledged write, in seconds, or None.
 
     Clients that are pinned to a node pause with that node, which says nothing of the service.
     """
@@ -74,8 +78,8 @@ def write_pause(run: Recording) -> float | None:
     return pause / NS if pause > usual and workload.placement != "pinned" else None
 
 
-def resumed_in_time(run: Recording) -> list[Judgement]:
-    """Whether `recover_within` holds for writes, too. Clients get one timeout more, in which they wait by themselves."""
+def judge_write_pause(run: Recording) -> list[Judgement]:
+    """Judges the pause in writes by `recover_within`, plus one timeout in which clients wait by themselves."""
     limit, pause = run.experiment.expect.recover_within, write_pause(run)
     if limit is None or pause is None or run.experiment.workload is None:
         return []
@@ -93,16 +97,16 @@ def resumed_in_time(run: Recording) -> list[Judgement]:
     return [Judgement(PAUSED, Verdict.VIOLATED, why, f"≤ {longest}", took)]
 
 
-def read_at_end(run: Recording) -> list[Judgement]:
-    """Without the last reads, the checkers know nothing of the state in which the faults left the data."""
+def judge_final_read(run: Recording) -> list[Judgement]:
+    """Returns an inconclusive judgement if the final read failed, since the data's state is then unknown."""
     if not (error := run.dataset.get("unread")):
         return []
     why = f"Final read failed: {error}"
     return [Judgement(FINAL, Verdict.UNKNOWN, why, "the data is read at the end", "not tested")]
 
 
-def removed(run: Recording) -> list[Judgement]:
-    """Whether the data of the workload is gone from the service."""
+def judge_data_removal(run: Recording) -> list[Judgement]:
+    """Judges whether the workload's data is gone from the service."""
     if run.experiment.workload is None:
         return []
     expected = "test data removed"

@@ -27,8 +27,10 @@ class Requests(NamedTuple):
     is_patient: bool  # passes stayed open beyond their timeout under this fault
 
 
-def canceled(calls: Calls, end: int, attempts: list[int], sent: Requests) -> NDArray[np.bool_]:
-    """Returns which of the calls these are. `attempts` to connect began then, and were open at `end`.
+def find_canceled_calls(calls: Calls, end: int, attempts: list[int], sent: Requests) -> NDArray[np.bool_]:
+    """Marks the calls that a service closed only because a check or journey hung up.
+
+    `attempts` are the start times of the attempts to connect that were open at `end`.
 
     A service may have the same timeout as the check. Journeys show that: they wait as long, and no call much longer.
     """
@@ -69,7 +71,10 @@ def _hang_ups(sent: Requests, start: int, end: int) -> NDArray[np.int64]:
 
 
 def _closings(series: Samples) -> Iterator[NDArray[np.int64]]:
-    """The HTTP client closes the connection of a late request when it sends another one.
+    """Yields, for each late request, its start and the times at which its connection may have been closed.
+
+    The HTTP client closes it when it sends another request. At a silent server, that may be the second one after it: see
+    `engine.wire.silence`.
 
     At a silent server, that may be the second one after it: see `engine.wire.silence`.
     """

@@ -66,18 +66,18 @@ class Metered:
     ports: list[int] = field(default_factory=list)
 
     def calls(self) -> Calls:
-        """On our clock. Those that still wait end with the latest reading."""
+        """Returns all calls, on this host's clock. Those that still wait end with the latest reading."""
         return self._on_our_clock([*self.ended, unpack(self.waiting)])
 
     def unsettled(self) -> Calls:
-        """Those that still wait, or that were given up so lately that their process may yet exit."""
+        """Returns the calls that still wait, or were given up so lately that their process may yet exit."""
         return self._on_our_clock([unpack(self.waiting)])
 
     def settled(self) -> Calls:
         return self._on_our_clock(self.ended)
 
     def connecting_at(self, moment: int) -> Calls:
-        """The attempts to connect that the last reading before `moment` shows, unless they ended in between."""
+        """Returns the attempts to connect that the last reading before `moment` shows, unless they ended since."""
         attempts = self._on_our_clock([own for at, own in self.connecting if at + self.offset <= moment][-1:])
         calls = self.calls()
         found: Calls = attempts[~np.isin(attempts["began"], calls["began"][calls["ended"] < moment])]
@@ -90,7 +90,7 @@ class Metered:
         return calls
 
     def silent_since(self) -> int:
-        """When its latest call began, or else when it was first read."""
+        """Returns when the latest call began, or else when the meter was first read."""
         return int(self.calls()["began"].max(initial=self.connecting[0][0] + self.offset))
 
     def connections(self, start: int, end: int) -> int:
@@ -141,20 +141,20 @@ def calls_of(meters: Iterable[Metered]) -> Calls:
     return np.concatenate([np.empty(0, CALL), *(meter.calls() for meter in meters)])
 
 
-def begun(calls: Calls, start: int, end: int) -> Calls:
+def begun_between(calls: Calls, start: int, end: int) -> Calls:
     found: Calls = calls[(calls["began"] >= start) & (calls["began"] < end)]
     return found
 
 
 def closed_in_batches(calls: Calls) -> bool:
-    """Whether calls of different ages ended together, as by a garbage collector or a coarse timer."""
+    """Returns whether calls of different ages ended together, as by a garbage collector or a coarse timer."""
     calls = np.sort(calls, order="ended")
     together = np.diff(calls["ended"]) * _BATCH < np.abs(np.diff(calls["began"])) - _JITTER
     return bool(3 * together.sum() > len(together))
 
 
 def hangs_at(fault: Fault) -> str:
-    """read or connect; "" for a fault that is no hang."""
+    """Returns where a fault makes calls hang, `read` or `connect`, or "" if it is not a hang."""
     return fault.how().get("hang", "") if isinstance(fault, link_faults.LinkFault) and fault.to else ""
 
 
@@ -162,7 +162,7 @@ def holds_one_call(fault: Fault) -> bool:
     return bool(hangs_at(fault)) and vars(fault).get("first_only", False)
 
 
-def met(calls: Calls, start: int, end: int, fault: Fault) -> Calls:
-    """The calls that met a fault. A hang also holds those that are under way when it begins."""
+def calls_under_fault(calls: Calls, start: int, end: int, fault: Fault) -> Calls:
+    """Returns the calls that met a fault. A hang also holds those that are under way when it begins."""
     since = start - IN_FLIGHT if hangs_at(fault) else start
-    return begun(calls[calls["ended"] >= start], since, end)
+    return begun_between(calls[calls["ended"] >= start], since, end)

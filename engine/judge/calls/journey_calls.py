@@ -10,8 +10,8 @@ CLOCK_ERROR = 2_000_000  # ns by which a meter's times may be late
 MIN_PASSES = 3  # of a journey that overlap with no other journey's
 
 
-def of_lone_passes(calls: Calls, passes: Samples, start: int, end: int) -> dict[int, list[float]]:
-    """By the number of each journey: the calls of its passes in that time, where no other journey had one open.
+def calls_per_lone_pass(calls: Calls, passes: Samples, start: int, end: int) -> dict[int, list[float]]:
+    """Returns, by journey number, the calls of each pass that overlapped with no other journey's.
 
     Passes of one journey that overlap share their calls evenly.
     """
@@ -32,7 +32,7 @@ def of_lone_passes(calls: Calls, passes: Samples, start: int, end: int) -> dict[
 
 
 def between_ends(calls: Calls, passes: Samples, start: int, end: int) -> float | None:
-    """The calls from the end of one pass to that of the next, if most of these counts are the same.
+    """Returns the number of calls from the end of one pass to that of the next, if most counts agree.
 
     That is exact where passes queue, while the average counts passes that have not made their calls yet.
     """
@@ -46,6 +46,6 @@ def between_ends(calls: Calls, passes: Samples, start: int, end: int) -> float |
 
 
 def typical(counts: list[float], *, calling: bool = False) -> float:
-    """The median, which leaves out calls of health checks. With `calling`, of the passes that no breaker kept away."""
+    """Returns the median count, which ignores calls of health checks. With `calling`, passes without calls don't count."""
     chosen = [count for count in counts if count or not calling]
     return round(float(np.quantile(chosen, 0.5, method="lower")), 1) if chosen else 0.0

@@ -11,9 +11,9 @@ from engine.experiment import Expect, Step, patient_faults
 from engine.formats import text
 from engine.journeys import recorded
 from engine.judge.calls import call_log
-from engine.judge.calls._canceled_calls import OUTLASTS, Requests, canceled
-from engine.judge.calls.call_log import CallLog, Calls, Metered, begun, calls_of
-from engine.judge.calls.journey_calls import between_ends, of_lone_passes, typical
+from engine.judge.calls._canceled_calls import OUTLASTS, Requests, find_canceled_calls
+from engine.judge.calls.call_log import CallLog, Calls, Metered, begun_between, calls_of
+from engine.judge.calls.journey_calls import between_ends, calls_per_lone_pass, typical
 from engine.judge.expectations import not_tested
 from engine.judge.fault_effects.traffic_signs import dead_connections, held_calls, later_calls
 from engine.judge.recording import Recording
@@ -48,14 +48,14 @@ class _Load(NamedTuple):
         return self.calls / self.passes
 
 
-def judged(run: Recording) -> tuple[list[CallsUnderFault], list[Judgement]]:
+def judge_outgoing_calls(run: Recording) -> tuple[list[CallsUnderFault], list[Judgement]]:
     log, expect = CallLog(LineTail(run.directory / call_log.FILE_NAME).read()), run.experiment.expect
     measured = [_measure(run, log, fault, to) for fault in run.faults if (to := _destination(run, fault))]
     judgements = []
     if (expect.calls_per_pass, expect.call_factor) != (None, None):
-        judgements.append(_few_calls(measured, expect))
+        judgements.append(_judge_calls_per_pass(measured, expect))
     if expect.gives_up_within is not None:
-        judgements.append(_gives_up([figures for figures, _ in measured], expect.gives_up_within))
+        judgements.append(_judge_timeout([figures for figures, _ in measured], expect.gives_up_within))
     return _with_held_calls(run, log, [figures for figures, _ in measured]), judgements
 
 
@@ -71,7 +71,7 @@ def _with_held_calls(run: Recording, log: CallLog, measured: list[CallsUnderFaul
             meters = log.between(fault.service, to.name)
             ports[fault.id] = tuple(sorted({port for meter in meters for port in meter.ports}))
             start, end = _period(run, fault)
-            met = call_log.met(calls_of(meters), start, end, step.fault)
+            met = call_log.calls_under_fault(calls_of(meters), start, end, step.fault)
             call = held_calls.longest(fault.id, met, start, end)
             held += [call] if call and (fault.service or run.target.name) not in workers else []
     intervals = [int(state.every * NS) for state in run.journeys]
@@ -96,7 +96,7 @@ def _destination(run: Recording, fault: Fault) -> str:
 
 
 def _step(run: Recording, fault: Fault) -> Step | None:
-    """The id of a fault has the number of its step: see `engine.experiment.plan.times`."""
+    """Returns the experiment's step for a fault, whose id has that number: see `engine.experiment.plan.active_periods`."""
     number = fault.id.removeprefix("f").partition(".")[0]
     steps = run.experiment.faults[int(number) :] if number.isdecimal() else ()
     return steps[0] if steps else None
@@ -109,21 +109,23 @@ def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[Calls
     figures = CallsUnderFault(
         fault.id,
         to,
-        calls=len(begun(calls, start, end)),
+        calls=len(begun_between(calls, start, end)),
         connections=sum(meter.connections(start, end) for meter in meters),
         passes=sum(run.passes_begun(start, end).values()),
     )
     step, own = _step(run, fault), [meter for meter in meters if meter.node in fault.nodes]
     assert step
-    met = call_log.met(calls_of(own), start, end, step.fault)
-    attempts = [began for meter in own for began in begun(meter.connecting_at(end), start, end)["began"]]
+    met = call_log.calls_under_fault(calls_of(own), start, end, step.fault)
+    attempts = [
+        began for meter in own for began in begun_between(meter.connecting_at(end), start, end)["began"]
+    ]
     is_patient = patient_faults.awaits_timeouts(run.experiment, step) and patient_faults.may_wait(
         run.experiment
     )
     sent = Requests(run.samples, passes, run.first_injection, is_patient)
     clients = {client for meter in own for client in meter.clients}
     figures = replace(
-        _with_waits(figures, met, end, canceled(met, end, attempts, sent)),
+        _with_waits(figures, met, end, find_canceled_calls(met, end, attempts, sent)),
         client=clients.pop() if len(clients) == 1 else "",
         first_at=round((max(start, int(met["began"].min())) - run.ns(0)) / NS, 6) if len(met) else None,
         dead=dead_connections.between(own, start, end),
@@ -132,41 +134,43 @@ def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[Calls
     if not meters or any(meter.has_gap(start, end) for meter in meters):
         return figures, None
     usual = _load(calls, passes, run.ns(0), run.ns(0), run.first_injection)
-    if (load := _load(calls, passes, start, _settled(passes, start, end), end)) is None:
+    if (load := _load(calls, passes, start, _steady_load_start(passes, start, end), end)) is None:
         return figures, None
-    pause = _retry_pause(begun(calls, start, end), load, usual) if usual else None
+    pause = _retry_pause(begun_between(calls, start, end), load, usual) if usual else None
     return replace(
         figures,
         calls_per_pass=round(load.per_pass, 1),
         usual_calls_per_pass=usual and round(usual.per_pass, 1),
         retry_pause=pause,
         backs_off=None if pause is None else pause >= MIN_BACKOFF,
-        journeys=tuple(_of_journeys(run, meters, start, end)),
+        journeys=tuple(_calls_by_journey(run, meters, start, end)),
         connects_per_pass=later_calls.connects_per_pass(run, meters),
     ), load
 
 
-def _of_journeys(run: Recording, meters: Sequence[Metered], start: int, end: int) -> Iterator[CallsOfJourney]:
-    """Where passes overlap, all calls count for the only journey that usually makes any."""
+def _calls_by_journey(
+    run: Recording, meters: Sequence[Metered], start: int, end: int
+) -> Iterator[CallsOfJourney]:
+    """Yields each journey's calls per pass. If passes overlap, all count for the only one that usually calls."""
     calls, passes = calls_of(meters), recorded.sent(run.all_passes)
-    before = of_lone_passes(calls, passes, run.ns(0), run.first_injection)
-    during = of_lone_passes(calls, passes, start, end)
+    before = calls_per_lone_pass(calls, passes, run.ns(0), run.first_injection)
+    during = calls_per_lone_pass(calls, passes, start, end)
     usual = {i: typical(counts) for i, counts in before.items()}
     users = [i for i in range(len(run.journeys)) if usual.get(i) != 0]
     for i, state in enumerate(run.journeys):
         now = typical(during[i], calling=i in users) if i in during else None
         if users == [i]:
             own = passes[passes["probe"] == i]
-            apart = typical(of_lone_passes(calls, own, start, end).get(i, []), calling=True)
+            apart = typical(calls_per_lone_pass(calls, own, start, end).get(i, []), calling=True)
             if now is None and apart > usual.get(i, 1):  # else they may have come before the fault worked
                 now = apart  # exact, where a backlog skews the average
             if now is None and (queued := between_ends(calls, own, start, end) or 0) > usual.get(i, 1):
                 now = queued
-            if now is None and (load := _load(calls, own, start, _settled(own, start, end), end)):
+            if now is None and (load := _load(calls, own, start, _steady_load_start(own, start, end), end)):
                 now = round(load.per_pass, 1)
             if i not in usual and (load := _load(calls, own, run.ns(0), run.ns(0), run.first_injection)):
                 usual[i] = round(load.per_pass, 1)
-        yield CallsOfJourney(state.name, now, usual.get(i), later_calls.at_end(run, meters, i))
+        yield CallsOfJourney(state.name, now, usual.get(i), later_calls.calls_per_pass_at_end(run, meters, i))
 
 
 def _with_waits(
@@ -182,9 +186,9 @@ def _with_waits(
     return replace(
         figures,
         gave_up=len(gave_up),
-        gave_up_after=_timeout(gave_up),
-        read_timeout=_timeout(reads),
-        connect_timeout=_timeout(_whole_attempts(connects)),
+        gave_up_after=_estimate_timeout(gave_up),
+        read_timeout=_estimate_timeout(reads),
+        connect_timeout=_estimate_timeout(_whole_attempts(connects)),
         canceled=int(is_canceled.sum()),
         died=len(died),
         died_after=_most((died["ended"] - died["began"]) / NS),
@@ -196,13 +200,13 @@ def _with_waits(
 
 
 def _whole_attempts(connects: Calls) -> Calls:
-    """A client may spend the last moment of its timeout on another attempt, as pgjdbc does without TLS."""
+    """Leaves out attempts to connect that had only the last moment of a timeout, as pgjdbc's without TLS."""
     whole: Calls = connects[connects["ended"] - connects["began"] >= LAST_MOMENT]
     return whole if len(whole) else connects
 
 
-def _timeout(calls: Calls) -> float | None:
-    """The median, or the shortest of scattered waits: some clients leave the closing to the garbage collector."""
+def _estimate_timeout(calls: Calls) -> float | None:
+    """Returns the median wait, or the shortest if they scatter: some clients close only at garbage collection."""
     if not len(calls):
         return None
     waits = (calls["ended"] - calls["began"]) / NS
@@ -221,8 +225,8 @@ def _due(passes: Samples, start: int, end: int) -> Samples:
     return found
 
 
-def _settled(passes: Samples, start: int, end: int) -> int:
-    """From when on the retries of earlier passes make up for those that later ones have not made by the end."""
+def _steady_load_start(passes: Samples, start: int, end: int) -> int:
+    """Returns the time from which earlier passes' retries make up for those that later ones have yet to make."""
     return start + min(int(_due(passes, start, end)["latency"].max(initial=0)), (end - start) // 2)
 
 
@@ -230,15 +234,15 @@ def _load(calls: Calls, passes: Samples, start: int, settled: int, end: int) -> 
     starts = _due(passes, settled, end)["scheduled"]
     if not len(starts) or starts.min() == starts.max():
         return None
-    counted, made = _due(passes, starts.min(), starts.max()), begun(calls, starts.min(), starts.max())
+    counted, made = _due(passes, starts.min(), starts.max()), begun_between(calls, starts.min(), starts.max())
     whole = _due(passes[passes["scheduled"] + passes["latency"] < end], start, end)
-    ended = begun(calls[calls["ended"] < end], start, end)
+    ended = begun_between(calls[calls["ended"] < end], start, end)
     in_calls = (ended["ended"] - ended["began"]).mean() * len(made) / len(counted) if len(ended) else 0
     return _Load(len(made), len(counted), float(whole["latency"].mean() - in_calls) / NS if len(whole) else 0)
 
 
 def _retry_pause(calls: Calls, load: _Load, usual: _Load) -> float | None:
-    """The longer of two estimates, each of which can only be too short.
+    """Estimates the seconds between retries, as the longer of two estimates that can only be too short.
 
     The next call after a failed one may belong to another pass. And a pass need not wait for all retries.
     """
@@ -255,13 +259,15 @@ def _retry_pause(calls: Calls, load: _Load, usual: _Load) -> float | None:
 
 
 def _most_calls(expect: Expect, usual: float | None) -> float:
-    """The lower of both limits. Fewer usual calls than one per journey count as one."""
+    """Returns the lower of both limits on calls per pass. Fewer usual calls than one count as one."""
     by_factor = None if expect.call_factor is None else round(expect.call_factor * max(usual or 0, 1), 1)
     return min(limit for limit in (expect.calls_per_pass, by_factor) if limit is not None)
 
 
-def _few_calls(measured: Sequence[tuple[CallsUnderFault, _Load | None]], expect: Expect) -> Judgement:
-    """The calls of one more pass are allowed: they may have come a moment late."""
+def _judge_calls_per_pass(
+    measured: Sequence[tuple[CallsUnderFault, _Load | None]], expect: Expect
+) -> Judgement:
+    """Judges the calls per pass. Those of one more pass are allowed, since they may have come a moment late."""
     known = [(f, load, _most_calls(expect, f.usual_calls_per_pass)) for f, load in measured if load]
     over = [
         (figures, load, limit) for figures, load, limit in known if load.calls > limit * (load.passes + 1)
@@ -279,7 +285,7 @@ def _few_calls(measured: Sequence[tuple[CallsUnderFault, _Load | None]], expect:
     return Judgement(PER_PASS, Verdict.VIOLATED, line, expected, number)
 
 
-def _gives_up(measured: Sequence[CallsUnderFault], limit: float) -> Judgement:
+def _judge_timeout(measured: Sequence[CallsUnderFault], limit: float) -> Judgement:
     allowed = text.limit(limit, "duration")
     worst = max(measured, key=lambda figures: figures.longest_wait or -1, default=None)
     if worst is None:

@@ -42,7 +42,7 @@ def measure(run: Recording, cluster: Cluster | None, views: Sequence[LeaderView]
 def _seen_in_run(
     run: Recording, lines: Sequence[NodeState], views: Sequence[LeaderView]
 ) -> Iterator[CatchUp]:
-    """Without a leader at the end, no node can catch up, and the missing leader is the failure."""
+    """Yields each node's catch-up as the run saw it. Without a leader at the end, no node counts as behind."""
     rollback = max(run.ns(fault.healing_at or fault.injected_at) for fault in run.faults_on())
     for node, last in latest_states(lines, run.end).items():
         own = [line for line in lines if line["node"] == node and line["time"] <= run.end]

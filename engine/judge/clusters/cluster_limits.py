@@ -6,7 +6,7 @@ from operator import attrgetter
 from engine.experiment import Expect
 from engine.formats import text
 from engine.judge.clusters.leadership import leader_changes
-from engine.judge.expectations import not_tested, timed
+from engine.judge.expectations import judge_duration, not_tested
 from engine.judge.recording import Recording
 from engine.judge.result import Fault, LeaderView
 from engine.records.samples import LineTail
@@ -18,7 +18,7 @@ Lags = list[tuple[float, int]]  # of a replica: seconds of the run, and bytes be
 
 
 def cluster_limits(run: Recording, expect: Expect) -> list[Judgement]:
-    """One judgement for each of these limits that is set."""
+    """Judges each limit that is set on a new leader, on leader changes and on replicas catching up."""
     events = (event for event in run.events if event.kind == "leader")
     views = sorted((LeaderView.from_dict({**e.data, "at": e.at}) for e in events), key=attrgetter("at"))
     judgements = []
@@ -35,9 +35,9 @@ def cluster_limits(run: Recording, expect: Expect) -> list[Judgement]:
 
 
 def new_leader(views: Sequence[LeaderView], faults: Sequence[Fault], limit: float) -> Judgement:
-    """After each fault on the leader, another node must lead in time. The return of the old one does not count."""
+    """Judges whether another node led in time after each fault on the leader. The old one's return doesn't count."""
     judgements = [
-        _replaced(views, fault, old, limit)
+        _judge_replacement(views, fault, old, limit)
         for fault in faults
         if (old := _leaders(views, fault.injected_at)) & set(fault.nodes)
     ]
@@ -46,10 +46,10 @@ def new_leader(views: Sequence[LeaderView], faults: Sequence[Fault], limit: floa
     return max(judgements, key=attrgetter("verdict"))
 
 
-def _replaced(views: Sequence[LeaderView], fault: Fault, old: set[str], limit: float) -> Judgement:
+def _judge_replacement(views: Sequence[LeaderView], fault: Fault, old: set[str], limit: float) -> Judgement:
     leading = [view for view in views if view.at > fault.injected_at and view.sees == view.node]
     if new := next((view for view in leading if view.node not in old), None):
-        return timed(NEW_LEADER, "New leader after", new.at - fault.injected_at, limit)
+        return judge_duration(NEW_LEADER, "New leader after", new.at - fault.injected_at, limit)
     ends = [view.at for view in leading if view.node in fault.nodes] + [fault.healing_at or float("inf")]
     if (lasted := min(ends) - fault.injected_at) < limit:
         return not_tested(NEW_LEADER, f"the leader was back after {text.seconds(lasted)}", _at_most(limit))
@@ -58,13 +58,13 @@ def _replaced(views: Sequence[LeaderView], fault: Fault, old: set[str], limit: f
 
 
 def _leaders(views: Sequence[LeaderView], at: float) -> set[str]:
-    """The nodes that took themselves for the leader at that time."""
+    """Returns the nodes that took themselves for the leader at that time."""
     sees = {view.node: view.sees for view in views if view.at <= at}
     return {node for node, leader in sees.items() if node == leader}
 
 
 def few_changes(views: Sequence[LeaderView], allowed: int) -> Judgement:
-    """How often most nodes agreed on another leader."""
+    """Judges how often most nodes agreed on another leader."""
     expected = f"at most {allowed:,}"
     if not any(view.sees for view in views):
         return not_tested(LEADER_CHANGES, "no leader found", expected)
@@ -80,7 +80,7 @@ def few_changes(views: Sequence[LeaderView], allowed: int) -> Judgement:
 def catch_up(
     lags: dict[str, Lags], views: Sequence[LeaderView], faults: Sequence[Fault], limit: float, end: float
 ) -> Judgement:
-    """From the last rollback, until each replica is as close to its leader as it was before the faults.
+    """Judges the time from the last rollback until each replica is as close to its leader as before.
 
     `end` is that of the run. A replica that has become the leader has nothing to catch up with.
     """
@@ -100,7 +100,9 @@ def catch_up(
             return not_tested(CATCH_UP, "the run ended too early", _at_most(limit))
         line = f"{text.join(behind)} not caught up within {text.limit(limit, 'duration')}"
         return Judgement(CATCH_UP, Verdict.VIOLATED, line, _at_most(limit), "not caught up")
-    return timed(CATCH_UP, "Replicas caught up after", max(filter(None, took.values()), default=0.0), limit)
+    return judge_duration(
+        CATCH_UP, "Replicas caught up after", max(filter(None, took.values()), default=0.0), limit
+    )
 
 
 def _at_most(limit: float) -> str:

@@ -12,7 +12,7 @@ TERM_DELAY = 3.0  # seconds in which a new leader may still report the previous 
 
 
 def leader_changes(views: Iterable[LeaderView]) -> list[LeaderChange]:
-    """Changes on which a majority of the nodes that answer agreed. `views` are in order of time.
+    """Returns the leader changes on which most answering nodes agreed. `views` are in order of time.
 
     A leader is lost when the first node that answers no longer sees it, and the next is elected when the
     first node sees that one. A node that only takes itself for the leader changes nothing. Changes before the
@@ -38,7 +38,7 @@ def leader_changes(views: Iterable[LeaderView]) -> list[LeaderChange]:
         elif current is not None and before == current:
             # a node that never saw the current leader, such as an old leader, does not date its loss
             left.setdefault(view.node, view.at)
-        agreed = _agreed(seen)
+        agreed = _majority_leader(seen)
         if agreed is None or agreed == current:
             continue
         if current is not None and view.at >= 0:
@@ -70,7 +70,7 @@ def elections(views: Sequence[LeaderView], since: float) -> int | None:
 
 
 def _unnamed_leader(views: Sequence[LeaderView]) -> str | None:
-    """The leader at the start, if its followers never name one. PostgreSQL hides it from an ordinary login."""
+    """Returns the first leader if its followers never name one, as PostgreSQL's don't to an ordinary login."""
     first = leaders(views, 0)
     has_followers = any(view.at <= 0 and view.reachable and view.sees is None for view in views)
     is_unnamed = all(view.sees in (None, view.node) for view in views)
@@ -78,7 +78,7 @@ def _unnamed_leader(views: Sequence[LeaderView]) -> str | None:
 
 
 def _changes_by_claims(views: Sequence[LeaderView], current: str) -> list[LeaderChange]:
-    """The leader changes when another node is the only one that claims the role."""
+    """Returns a change for each time that another node became the only one to claim the leader's role."""
     claiming = {current: 0.0}  # since when, by node
     lost = 0.0
     changes = []
@@ -94,8 +94,8 @@ def _changes_by_claims(views: Sequence[LeaderView], current: str) -> list[Leader
     return changes if claiming else [*changes, LeaderChange(lost, None, current, None)]
 
 
-def _agreed(seen: dict[str, str | None]) -> str | None:
-    """The leader that more than half of the nodes that answer see."""
+def _majority_leader(seen: dict[str, str | None]) -> str | None:
+    """Returns the leader that more than half of the answering nodes see, or None."""
     votes = Counter(leader for leader in seen.values() if leader is not None)
     if not votes:
         return None
@@ -104,20 +104,20 @@ def _agreed(seen: dict[str, str | None]) -> str | None:
 
 
 def leaders(views: Iterable[LeaderView], at: float) -> list[str]:
-    """The nodes that took themselves for the leader at that time. `views` are in order of time."""
+    """Returns the nodes that took themselves for the leader at that time. `views` are in order of time."""
     latest = {view.node: view for view in views if view.at <= at}
     return sorted(node for node, view in latest.items() if view.reachable and view.sees == node)
 
 
 def strays(before: Iterable[LeaderView], views: Iterable[LeaderView]) -> list[str]:
-    """The nodes that followed a leader by the last views `before`, and that respond without one by the last `views`."""
+    """Returns the nodes that followed a leader in the views `before`, and answer without one in the last `views`."""
     then, now = ({view.node: view for view in some} for some in (before, views))
     followers = (node for node, view in then.items() if view.sees not in (None, node))
     return sorted(node for node in followers if now[node].reachable and now[node].sees is None)
 
 
 def split_brain(views: Iterable[LeaderView]) -> list[SplitBrain]:
-    """Times at which two nodes each took themselves for the leader.
+    """Returns the times at which two nodes each took themselves for the leader.
 
     Two leaders of one term are `sure`: that must never be. Where the system tells no terms, one of the two
     may be a leader whom nobody follows any more. Of different terms, the older leader has only not heard of

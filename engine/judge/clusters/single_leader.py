@@ -18,16 +18,18 @@ SETTLING = 0.5  # seconds by which a node's view may be later than its role
 MAX_STEP_DOWN = 15.0  # seconds in which a manager notices that its node is no longer the leader
 
 
-def never_two(run: Recording, views: Sequence[LeaderView], splits: Sequence[SplitBrain]) -> list[Judgement]:
-    """Nothing where the leader is unknown, or where several nodes led from the start, as in a Redis Cluster."""
+def judge_single_leader(
+    run: Recording, views: Sequence[LeaderView], splits: Sequence[SplitBrain]
+) -> list[Judgement]:
+    """Judges whether there were two leaders at once. It needs exactly one at first, unlike a Redis Cluster."""
     if len(leaders(views, run.at(run.first_injection))) != 1:
         return []
     expected = "one leader at a time"
     splits = [split for split in splits if _is_harmful(run, split)]
     if not splits:
         return [Judgement(AT_ONCE, Verdict.HELD, "Never two leaders at once", expected, "1 leader")]
-    split = max(splits, key=lambda each: (not _is_detail(run, each, views), _lasted(run, each)))
-    lasted = text.seconds(_lasted(run, split))
+    split = max(splits, key=lambda each: (not _is_detail(run, each, views), _split_duration(run, each)))
+    lasted = text.seconds(_split_duration(run, split))
     why, verdict = f"Two leaders for {lasted}: {text.join(split.nodes)}", Verdict.VIOLATED
     if _is_usual_return(run, split):
         why, verdict = (
@@ -62,7 +64,7 @@ def _is_detail(run: Recording, split: SplitBrain, views: Sequence[LeaderView]) -
         return False
     if not run.experiment.workload:
         has_returned = last.healing_at is not None and last.healing_at <= split.from_
-        return has_returned and _lasted(run, split) < MAX_STEP_DOWN
+        return has_returned and _split_duration(run, split) < MAX_STEP_DOWN
     return not _took_writes(run, run.experiment.workload[1], former.pop(), split.from_, split.to)
 
 
@@ -88,31 +90,34 @@ def _is_usual_return(run: Recording, split: SplitBrain) -> bool:
     if (
         not earlier
         or split.to is None
-        or _lasted(run, split) >= managers.usual(run.target.kind).demotes_within
+        or _split_duration(run, split) >= managers.usual(run.target.kind).demotes_within
     ):
         return False
     last = max(earlier, key=lambda fault: fault.injected_at)
     return last.has(FaultTrait.ENDS_NODE) and not last.demoted and not set(last.nodes).isdisjoint(split.nodes)
 
 
-def _lasted(run: Recording, split: SplitBrain) -> float:
+def _split_duration(run: Recording, split: SplitBrain) -> float:
     return (max(run.at(run.end), split.from_) if split.to is None else split.to) - split.from_
 
 
 def _is_harmful(run: Recording, split: SplitBrain) -> bool:
-    """A deposed leader that needs a quorum acknowledges nothing, so its claim only counts within one term."""
+    """Returns whether two leaders' overlap counts. A deposed leader that needs a quorum acknowledges nothing.
+
+    So its claim only counts within one term.
+    """
     leadership = leadership_of(run.target)
-    if leadership and _lasted(run, split) < leadership.overlap:
+    if leadership and _split_duration(run, split) < leadership.overlap:
         return split.sure
     return not any(
-        fault.name in kinds.of(run.target.kind).promoting_faults
+        fault.name in kinds.facts_of(run.target.kind).promoting_faults
         and fault.injected_at <= split.from_ <= (fault.healed_at or split.from_)
         for fault in run.faults_on()
     )
 
 
-def as_many_as_before(run: Recording, views: Sequence[LeaderView]) -> list[Judgement]:
-    """Nothing where no leader was known before the faults."""
+def judge_leaders_restored(run: Recording, views: Sequence[LeaderView]) -> list[Judgement]:
+    """Judges whether leaders and followers are as before the faults, if a leader was known then."""
     before, now = leaders(views, run.at(run.first_injection)), leaders(views, run.at(run.end))
     if not before:
         return []

@@ -3,7 +3,7 @@
 import numpy as np
 
 from engine import drivers
-from engine.faults import FaultTrait, named
+from engine.faults import FaultTrait, find_fault_class
 from engine.formats import text
 from engine.judge.availability.during_faults import restarts_node
 from engine.judge.recording import Recording
@@ -18,7 +18,7 @@ Turn = tuple[float, bool]  # seconds of the run, and whether the node runs from 
 
 
 def crashes(run: Recording, allowed: int) -> Judgement:
-    """A node that is restarted by its supervisor has crashed too."""
+    """Judges how often the target's nodes crashed. One that its supervisor restarted has crashed too."""
     counts = {
         node.name: count_crashes(_turns(run, n, node), [f for f in run.faults_on() if node.name in f.nodes])
         for n, node in enumerate(run.target.nodes)
@@ -34,7 +34,7 @@ def crashes(run: Recording, allowed: int) -> Judgement:
 
 
 def count_crashes(turns: list[Turn], faults: list[Fault]) -> int:
-    """The ends among the turns of a node, without those that its `faults` caused on purpose."""
+    """Counts the ends among a node's turns, without those that its `faults` caused on purpose."""
     were_running = [True, *(running for _, running in turns)]
     ends = [at for (at, _), was_running in zip(turns, were_running, strict=False) if was_running]
     ending = [fault for fault in faults if _may_end_node(fault)]
@@ -47,11 +47,11 @@ def count_crashes(turns: list[Turn], faults: list[Fault]) -> int:
 
 
 def _may_end_node(fault: Fault) -> bool:
-    return not fault.has(FaultTrait.FREEZES) and named(fault.name).breaks not in SPARING
+    return not fault.has(FaultTrait.FREEZES) and find_fault_class(fault.name).breaks not in SPARING
 
 
 def _turns(run: Recording, n: int, node: Node) -> list[Turn]:
-    """When the node ended and started, as its driver told it. Where none can, by refused connections."""
+    """Returns when the node ended and started, as its driver told it, or else by refused connections."""
     if (
         node.control in drivers.REGISTRY
         and drivers.REGISTRY.get(node.control).life is not drivers.Driver.life

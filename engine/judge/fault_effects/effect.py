@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from engine.formats import text
-from engine.judge.availability.readings import Readings, of_node
+from engine.judge.availability.readings import Readings, node_readings
 from engine.judge.expectations import in_effect
 from engine.judge.recording import Recording
 from engine.judge.result import Fault
@@ -21,11 +21,11 @@ MIN_SLOWER = 20_000_000  # ns; a busy machine adds less than that to most checks
 
 
 def effects(run: Recording, faults: Sequence[Fault]) -> list[Judgement]:
-    """One judgement for each fault."""
-    return [_effect(run, fault) for fault in faults]
+    """Judges for each fault whether it took effect."""
+    return [_judge_effect(run, fault) for fault in faults]
 
 
-def _effect(run: Recording, fault: Fault) -> Judgement:
+def _judge_effect(run: Recording, fault: Fault) -> Judgement:
     if fault.untested:
         return in_effect(fault)
     if not (figure := fault.effect):
@@ -46,7 +46,7 @@ def _effect(run: Recording, fault: Fault) -> Judgement:
 
 
 def _witness(run: Recording, fault: Fault) -> str:
-    """The first probe or workload that failed or slowed down during the fault; "" if none did."""
+    """Returns the first probe or workload that failed or slowed down during the fault, or "" if none did."""
     start = run.ns(fault.injected_at)
     end = run.end if fault.healing_at is None else run.ns(fault.healing_at)
     for name, seen in _observers(run):
@@ -58,7 +58,7 @@ def _witness(run: Recording, fault: Fault) -> str:
 
 def _observers(run: Recording) -> Iterator[tuple[str, Readings]]:
     for lane in run.lanes:
-        yield f"the checks of {lane.name}", of_node(run.samples, lane.node, lane.probe)
+        yield f"the checks of {lane.name}", node_readings(run.samples, lane.node, lane.probe)
     for state in run.journeys:
         yield f"the journey {state.name}", run.readings[state.name]
     if (operations := run.flows.get("operations")) is not None and run.history is not None:

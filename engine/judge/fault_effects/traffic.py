@@ -6,7 +6,7 @@ from dataclasses import replace
 from engine.faults import FaultTrait
 from engine.formats import text
 from engine.judge.availability.readings import Readings
-from engine.judge.availability.recovery import Resumed, resumed
+from engine.judge.availability.recovery import Resumed, measure_resumption
 from engine.judge.result import Fault, Traffic
 from engine.records.causes import Cause
 
@@ -14,7 +14,7 @@ OPERATIONS = "operations"
 
 
 def traffic(fault: Fault, flows: Mapping[str, Readings], ns: Callable[[float], int]) -> Fault:
-    """The fault with each flow that it stopped or was to stop, and whether clients reached a node that was isolated.
+    """Adds to a fault when each flow that it stopped resumed, and whether clients reached an isolated node.
 
     It has none where its rollback was not verified.
 
@@ -25,7 +25,7 @@ def traffic(fault: Fault, flows: Mapping[str, Readings], ns: Callable[[float], i
         return fault
     healing = fault.healed_at if fault.healing_at is None else fault.healing_at
     flows_resumed = {
-        name: resumed(flow, ns(fault.injected_at), ns(healing))
+        name: measure_resumption(flow, ns(fault.injected_at), ns(healing))
         for name, flow in flows.items()
         if len(flow.good)
     }
@@ -37,15 +37,15 @@ def traffic(fault: Fault, flows: Mapping[str, Readings], ns: Callable[[float], i
     # Clients get through where no network plug-in enforces the policies of Kubernetes.
     if fault.has(FaultTrait.BLOCKS_CLIENTS) and not fault.untested:
         since = (ns(fault.injected_at) + ns(healing)) // 2  # it may take its time
-        reached = [n for n in fault.nodes if n in flows and _passed(flows[n], since, ns(healing))]
+        reached = [n for n in fault.nodes if n in flows and _was_answered(flows[n], since, ns(healing))]
         if reached:
             why = f"clients still reached {text.join(reached)}"
             fault = replace(fault, untested=why, untested_cause=Cause.LEAKED.value)
     return replace(fault, traffic=tuple(rows))
 
 
-def _passed(flow: Readings, since: int, until: int) -> bool:
-    """Whether a request that was sent after `since` was answered before `until`."""
+def _was_answered(flow: Readings, since: int, until: int) -> bool:
+    """Returns whether a request that was sent after `since` was answered before `until`."""
     return bool((flow.good & (flow.scheduled >= since) & (flow.completed < until)).any())
 
 
@@ -63,7 +63,7 @@ def _row(name: str, flow: Resumed, healed: int, zero: int) -> Traffic:
 
 
 def in_words(fault: Fault) -> list[str]:
-    """Whether the fault began late, when it was gone, and when each flow of its traffic resumed."""
+    """Returns sentences on whether the fault began late, when it was gone, and when its traffic resumed."""
     late = f"injected {text.seconds(fault.late)} late: it was due at {fault.due_at or 0:.2f} s"
     sentences = [late] if fault.late else []
     sentences += [_sentence(flow, f"{fault.healed_at:.2f} s") for flow in fault.traffic if flow.stopped]

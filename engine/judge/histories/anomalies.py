@@ -19,10 +19,10 @@ EDGES = {
 
 
 def plain_headline(finding: Mapping[str, Any]) -> str:
-    """What the finding shows in plain words, then its technical name."""
+    """Returns what the finding shows in plain words, followed by its technical name."""
     kind, operations = finding["kind"].removesuffix(TIMED), finding.get("operations", ())
     title, means = anomaly(kind)
-    if kind in NO_ORDER and _wrong_read(operations) == STALE_READ and "cycle" not in finding:
+    if kind in NO_ORDER and _name_wrong_read(operations) == STALE_READ and "cycle" not in finding:
         node, key = _last_read(operations).get("node"), finding.get("key")
         read = f"A read on {node}" if node else "A read"
         means = f"{read} returned an outdated value" + ("" if key is None else f" of key {key}")
@@ -30,10 +30,10 @@ def plain_headline(finding: Mapping[str, Any]) -> str:
 
 
 def short_name(finding: Mapping[str, Any]) -> str:
-    """What the finding shows, in a few words within a sentence."""
+    """Returns what the finding shows in a few words, for use within a sentence."""
     kind = finding["kind"].removesuffix(TIMED)
     if kind in NO_ORDER:
-        return _wrong_read(finding.get("operations", ()))
+        return _name_wrong_read(finding.get("operations", ()))
     title = anomaly(kind).title
     return title[:1].lower() + title[1:]
 
@@ -47,8 +47,8 @@ def _last_read(operations: Sequence[Mapping[str, Any]]) -> Mapping[str, Any]:
     return max(reads, key=lambda op: op["completed"] or 0, default={})
 
 
-def _wrong_read(operations: Sequence[Mapping[str, Any]]) -> str:
-    """What the last read shows among the operations that no order explains."""
+def _name_wrong_read(operations: Sequence[Mapping[str, Any]]) -> str:
+    """Names the anomaly that the last read shows among operations that no order explains."""
     if not (read := _last_read(operations)):
         return "impossible order"
     answer = read["result"]

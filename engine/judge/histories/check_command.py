@@ -14,7 +14,7 @@ import numpy as np
 from engine.checkers import REGISTRY as CHECKERS
 from engine.errors import BadInput, EngineError, Problem
 from engine.formats.json_object import Json
-from engine.formats.text import printable, seconds, shorten_sentence, shown, verdict_line
+from engine.formats.text import display_word, printable, seconds, shorten_sentence, verdict_line
 from engine.history import FORMATS, History, events, jsonl
 from engine.history.columns import NEVER
 from engine.history.detect_spec import AUTO
@@ -23,7 +23,7 @@ from engine.judge.histories.stored_history import Checked, Options, judge
 from engine.judge.histories.story import example_lines, stories
 from engine.records.samples import Outcome
 from engine.records.verdict import Finding, Judgement, ShownOperation
-from engine.runtime.crash import wording
+from engine.runtime.crash import log_wording_errors
 
 BAD_INPUT = 3
 STATUS_WORDS = {0: "held", 1: "violated", 2: "unknown", BAD_INPUT: "unreadable"}
@@ -68,15 +68,15 @@ def arguments(parser: Any) -> None:
 
 
 def check(given: Any) -> int:
-    """Prints the verdict on each history; the exit status, of many that of the worst."""
+    """Prints the verdict on each history, and returns the exit status of the worst one."""
     if len(given.history) == 1 and not given.junit:
-        status, text = _checked(given, given.history[0])
+        status, text = _check_single_history(given, given.history[0])
         print(text)
         return status
     if given.export:
         raise BadInput([Problem("--export", "needs a single history")])
     cases = []
-    for case in _side_by_side(given):
+    for case in _check_in_parallel(given):
         cases.append(case)
         if given.json or case.status in (1, BAD_INPUT):
             print(case.text if given.json else f"{case.path}: {case.text}\n", flush=True)
@@ -87,15 +87,15 @@ def check(given: Any) -> int:
     return min((case.status for case in cases), key=WORST_FIRST.index)
 
 
-def _checked(given: Any, path: Path) -> tuple[int, str]:
-    """The exit status, and what is printed. Raises BadInput where the export would write over what is read."""
+def _check_single_history(given: Any, path: Path) -> tuple[int, str]:
+    """Returns the exit status and the text to print. Raises BadInput if the export would overwrite the history."""
     if given.export and given.export.exists() and given.export.samefile(path):
         raise BadInput([Problem("--export", "Choose a file other than the history itself.")])
-    checked = judge(path, _options(given), lambda text: _progress(given, text))
+    checked = judge(path, _options(given), lambda text: _print_progress(given, text))
     if given.export:
         _export(given.export, checked)
-    text = json.dumps(_document(given, checked), ensure_ascii=False, default=str) if given.json else ""
-    return checked.verdict.exit_status, text or _in_words(given, checked.history, checked.judgement)
+    text = json.dumps(_json_document(given, checked), ensure_ascii=False, default=str) if given.json else ""
+    return checked.verdict.exit_status, text or _report_text(given, checked.history, checked.judgement)
 
 
 def _options(given: Any) -> Options:
@@ -110,7 +110,7 @@ def _options(given: Any) -> Options:
     )
 
 
-def _progress(given: Any, text: str) -> None:
+def _print_progress(given: Any, text: str) -> None:
     if given.progress:
         print(text, file=sys.stderr, flush=True)
 
@@ -129,14 +129,14 @@ class Case(NamedTuple):
     seconds: float = 0.0
 
 
-def _side_by_side(given: Any) -> Iterator[Case]:
-    """In their order, as many at a time as there are processors."""
+def _check_in_parallel(given: Any) -> Iterator[Case]:
+    """Checks as many histories at a time as there are processors, and yields them in order."""
     workers = min(len(given.history), len(os.sched_getaffinity(0)))
     with ProcessPoolExecutor(workers) as pool:
-        yield from pool.map(_case, [given] * len(given.history), given.history)
+        yield from pool.map(_check_case, [given] * len(given.history), given.history)
 
 
-def _case(given: Any, path: Path) -> Case:
+def _check_case(given: Any, path: Path) -> Case:
     try:
         checked = judge(path, _options(given))
     except (EngineError, OSError) as error:
@@ -147,26 +147,28 @@ def _case(given: Any, path: Path) -> Case:
     except Exception as error:  # the other histories still get their verdicts
         text = f"the analysis crashed: {error!r}"
         return Case(path, 2, json.dumps({"file": str(path), "error": text}) if given.json else text, text)
-    document = {"file": str(path)} | _document(given, checked) if given.json else None
+    document = {"file": str(path)} | _json_document(given, checked) if given.json else None
     text = json.dumps(document, ensure_ascii=False, default=str) if document else ""
-    text = text or _in_words(given, checked.history, checked.judgement)
+    text = text or _report_text(given, checked.history, checked.judgement)
     judgement = checked.judgement
     status = judgement.verdict.exit_status
     return Case(path, status, text, judgement.headline, len(checked.history), checked.seconds)
 
 
 def _table(cases: Sequence[Case]) -> str:
-    """A line for each history, and the number of each verdict."""
+    """Returns a line for each history, and the count of each verdict."""
     width = max(len(str(case.path)) for case in cases)
     lines = []
     for case in cases:
         headline = shorten_sentence(case.headline.splitlines()[0], MAX_HEADLINE)
         figures = f"{case.operations:>11,}  {seconds(case.seconds):>8}"
-        lines.append(f"{case.path!s:<{width}}  {shown(STATUS_WORDS[case.status]):<12}  {figures}  {headline}")
+        lines.append(
+            f"{case.path!s:<{width}}  {display_word(STATUS_WORDS[case.status]):<12}  {figures}  {headline}"
+        )
     head = f"{'history':<{width}}  {'verdict':<12}  {'operations':>11}  {'time':>8}  result"
     statuses = [case.status for case in cases]
     totals = [
-        f"{statuses.count(status)} {shown(word).lower()}"
+        f"{statuses.count(status)} {display_word(word).lower()}"
         for status, word in STATUS_WORDS.items()
         if status in statuses
     ]
@@ -174,7 +176,7 @@ def _table(cases: Sequence[Case]) -> str:
 
 
 def _junit(cases: Sequence[Case]) -> str:
-    """Violated is a failure; unknown and unreadable are errors, because they are no pass."""
+    """Returns the verdicts as JUnit XML. An inconclusive or unreadable history is an error, not a pass."""
     failed = sum(case.status == 1 for case in cases)
     errors = sum(case.status in (2, BAD_INPUT) for case in cases)
     time = f"{sum(case.seconds for case in cases):.3f}"
@@ -196,7 +198,7 @@ def _junit(cases: Sequence[Case]) -> str:
 # What is printed
 
 
-def _document(given: Any, checked: Checked) -> Json:
+def _json_document(given: Any, checked: Checked) -> Json:
     judgement = checked.judgement
     document = {
         "verdict": judgement.verdict.value,
@@ -210,7 +212,7 @@ def _document(given: Any, checked: Checked) -> Json:
 
 
 def _stories(history: History, judgement: Judgement) -> Json:
-    """The findings in words, and how far the history reaches: seconds, clients, keys."""
+    """Returns the findings in words, and the history's duration and its numbers of clients and keys."""
     c = history.columns
     ends = [c.invoked, c.completed[c.completed != NEVER]]
     zero = int(c.invoked.min()) if len(c) else 0
@@ -225,12 +227,12 @@ def _stories(history: History, judgement: Judgement) -> Json:
     }
 
 
-def _in_words(given: Any, history: History, judgement: Judgement) -> str:
+def _report_text(given: Any, history: History, judgement: Judgement) -> str:
     lines = [verdict_line(judgement.verdict, judgement.headline)]
-    with wording("the findings"):
+    with log_wording_errors("the findings"):
         told = stories(history, judgement.findings)
         lines += [f"  {line}" for line in example_lines(told)]
-        lines += [f"  {_line(finding)}" for finding in judgement.findings[:MAX_FINDINGS]]
+        lines += [f"  {_finding_text(finding)}" for finding in judgement.findings[:MAX_FINDINGS]]
         for story in told if given.story else ():
             lines += ["", story.title, *(f"  {sentence}" for sentence in story.sentences)]
     return "\n".join(lines)
@@ -241,7 +243,7 @@ def _export(out: Path, checked: Checked) -> None:
         file.writelines(jsonl.lines(events(checked.history)))
 
 
-def _line(finding: Finding) -> str:
+def _finding_text(finding: Finding) -> str:
     parts = [
         f"{finding[name]}" if name in ("kind", "why") else f"{name} {finding[name]!r}"
         for name in ("kind", "key", "element", "value", "why")
@@ -249,11 +251,11 @@ def _line(finding: Finding) -> str:
     ]
     if "index" in finding:
         parts.append(f"operation {finding['index']}")
-    lines = [", ".join(parts), *(f"    {_operation(op)}" for op in finding.get("operations", ())[:12])]
+    lines = [", ".join(parts), *(f"    {_operation_line(op)}" for op in finding.get("operations", ())[:12])]
     return "\n".join(lines)
 
 
-def _operation(op: ShownOperation) -> str:
+def _operation_line(op: ShownOperation) -> str:
     asked = "" if op["value"] is None else f" {json.dumps(op['value'], default=str)}"
     answered = op["type"] == "ok" and op["result"] != op["value"]
     answer = f" -> {json.dumps(op['result'], default=str)}" if answered else ""

@@ -28,17 +28,20 @@ class _MeasuresStaleness(Protocol):
     def stale_reads(self, history: History) -> list[int]: ...
 
 
-def checked(
+def run_checkers(
     experiment: Experiment, history: History, at: Callable[[int], float], zero: int | None
 ) -> tuple[list[Judgement], Operations]:
-    """One judgement for each checker of the workload; `at` puts monotonic ns on the run's clock, which begins at `zero`."""
+    """Returns a judgement for each checker of the workload, and the counts of its operations.
+
+    `at` converts monotonic ns to seconds of the run, which begins at `zero`.
+    """
     assert experiment.workload
     _, workload = experiment.workload
     judgements = []
     for name in workload.checkers:
-        judgement = _checked(name, workload, experiment.expect, history)
+        judgement = _run_checker(name, workload, experiment.expect, history)
         in_words = stories(history, judgement.findings, zero)
-        findings = [on_clock(finding, at) for finding in judgement.findings]
+        findings = [to_run_seconds(finding, at) for finding in judgement.findings]
         judgements.append(replace(judgement, stories=in_words, findings=findings))
     operations = Operations.from_dict(workload.counts(history))
     if operations.lost is not None:
@@ -50,15 +53,15 @@ def checked(
     return judgements, operations
 
 
-def counting(experiment: Experiment) -> dict[str, Checker]:
-    """The checkers whose findings violate the run, by name."""
+def deciding_checkers(experiment: Experiment) -> dict[str, Checker]:
+    """Returns, by name, the checkers whose findings fail the run."""
     if experiment.workload is None:
         return {}
     workload, expect = experiment.workload[1], experiment.expect
     return {
-        name: _built(name, workload, expect)
+        name: _build_checker(name, workload, expect)
         for name in workload.checkers
-        if _counts(name, workload, expect, Verdict.VIOLATED)
+        if _counts_for_verdict(name, workload, expect, Verdict.VIOLATED)
     }
 
 
@@ -66,20 +69,22 @@ def stale_reads(experiment: Experiment, history: History) -> list[int]:
     """The rows of all reads that a checker of the workload knows to be stale."""
     assert experiment.workload
     _, workload = experiment.workload
-    checkers = (_built(name, workload, experiment.expect) for name in workload.checkers)
+    checkers = (_build_checker(name, workload, experiment.expect) for name in workload.checkers)
     measuring = (checker for checker in checkers if isinstance(checker, _MeasuresStaleness))
     return [row for checker in measuring for row in checker.stale_reads(history)]
 
 
-def _checked(name: str, workload: Workload, expect: Expect, history: History) -> Judgement:
+def _run_checker(name: str, workload: Workload, expect: Expect, history: History) -> Judgement:
     try:
-        judgement = require_read(_built(name, workload, expect).check(history), history, workload.keeps)
+        judgement = require_read(
+            _build_checker(name, workload, expect).check(history), history, workload.keeps
+        )
     except Exception as error:  # a crashed checker proves nothing: inconclusive, with its error
         judgement = Judgement(name, Verdict.UNKNOWN, log_defect("the checker", error))
-    return replace(judgement, counted=_counts(name, workload, expect, judgement.verdict))
+    return replace(judgement, counted=_counts_for_verdict(name, workload, expect, judgement.verdict))
 
 
-def _built(name: str, workload: Workload, expect: Expect) -> Checker:
+def _build_checker(name: str, workload: Workload, expect: Expect) -> Checker:
     cls = CHECKERS.get(name)
     known = {parameter.name for parameter in parameters(cls)}
     options: Json = {"spec": workload.keeps}
@@ -90,7 +95,7 @@ def _built(name: str, workload: Workload, expect: Expect) -> Checker:
     return build(cls, {key: value for key, value in options.items() if key in known})
 
 
-def _counts(name: str, workload: Workload, expect: Expect, verdict: Verdict) -> bool:
+def _counts_for_verdict(name: str, workload: Workload, expect: Expect, verdict: Verdict) -> bool:
     """Whether a checker with this verdict takes part in the verdict of the run.
 
     Replicas need not answer with the newest value, unless the experiment expects it. Of several checkers,
@@ -102,27 +107,27 @@ def _counts(name: str, workload: Workload, expect: Expect, verdict: Verdict) -> 
     if name == "lock":
         return expect.exclusive_lock is not False
     if name in TRANSACTIONS and expect.isolation is None:
-        return _serializable(workload)
+        return _must_be_serializable(workload)
     return name == workload.checkers[0] or verdict is Verdict.VIOLATED
 
 
-def _serializable(workload: Workload) -> bool:
+def _must_be_serializable(workload: Workload) -> bool:
     """Transactions must be serializable unless their client was configured with a weaker isolation."""
     return bool(workload.client.get("isolation", "serializable") == "serializable")
 
 
-def on_clock(part: Any, at: Callable[[int], float]) -> Any:
-    """A finding with its times in seconds of the run."""
+def to_run_seconds(part: Any, at: Callable[[int], float]) -> Any:
+    """Returns a finding, or a part of one, with its times converted to seconds of the run."""
     if isinstance(part, list):
-        return [on_clock(item, at) for item in part]
+        return [to_run_seconds(item, at) for item in part]
     if not isinstance(part, dict):
         return part
-    return {key: _timed(key, value, at) for key, value in part.items()}
+    return {key: _field_in_run_seconds(key, value, at) for key, value in part.items()}
 
 
-def _timed(key: str, value: Any, at: Callable[[int], float]) -> Any:
+def _field_in_run_seconds(key: str, value: Any, at: Callable[[int], float]) -> Any:
     if key in DATA:
         return value
     if key in TIMES and type(value) is int:
         return at(value)
-    return on_clock(value, at)
+    return to_run_seconds(value, at)

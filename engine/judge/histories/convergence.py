@@ -40,7 +40,7 @@ class Converged:
 
 
 def convergence(looks: Iterable[Look], healed: float) -> Converged | None:
-    """From `healed` on. None where fewer than two nodes were read, or one of them never again.
+    """Finds when the replicas agreed again after `healed`. Returns None unless two nodes or more were all read again.
 
     Compares the last answer of each node. While writes go on, replicas differ by what is being replicated:
     `at` is then the first moment from which they agreed until the end.
@@ -71,6 +71,7 @@ class _Comparison:
         self.since: float | None = None  # when all came to agree
 
     def take(self, look: Look) -> None:
+        """Records a node's answer, and notes since when all nodes agree."""
         answers = self.answers[look.key]
         self.silent -= look.node not in answers
         answers[look.node] = look.value
@@ -91,7 +92,7 @@ class _Comparison:
 
 
 def looks_of(history: History) -> list[Look]:
-    """The reads that began after all changes of their key had ended: replicas should give the same answer.
+    """Returns the reads that began after all changes of their key had ended, so replicas should agree.
 
     Empty where the history does not tell which node answered. Times in monotonic ns.
     """

@@ -5,7 +5,7 @@ from typing import Any, cast
 
 import numpy as np
 
-from engine.checkers import shown
+from engine.checkers import describe_operation
 from engine.checkers.shared.anomalies import OF_LOCKS
 from engine.history import History, Op
 from engine.history.columns import NEVER, Ints
@@ -25,27 +25,27 @@ class Counterexample:
     left_out: int = 0
 
 
-def witness(history: History, finding: Finding) -> Counterexample:
+def find_counterexample(history: History, finding: Finding) -> Counterexample:
     kind = finding.get("kind", "")
     operations = list(finding.get("operations", []))
-    related, culprits = _RELATED.get(kind, _nothing)(history, finding)
+    related, culprits = _RELATED.get(kind, _no_related_operations)(history, finding)
     known = {op["index"] for op in operations}
-    operations += [shown(op) for op in related if op.index not in known]
+    operations += [describe_operation(op) for op in related if op.index not in known]
     if not culprits:
-        culprits = _culprits(kind, finding, operations)
-    chosen = _chosen(operations, culprits)
+        culprits = _default_culprits(kind, finding, operations)
+    chosen = _choose_operations(operations, culprits)
     chosen.sort(key=lambda op: (op["invoked"], op["index"]))
     return Counterexample(chosen, culprits, len(operations) - len(chosen))
 
 
-def _chosen(operations: list[ShownOperation], culprits: list[int]) -> list[ShownOperation]:
-    """At most MAX_OPERATIONS: the culprits first, then those that certainly happened, then the others."""
+def _choose_operations(operations: list[ShownOperation], culprits: list[int]) -> list[ShownOperation]:
+    """Returns at most MAX_OPERATIONS: the culprits, then those that certainly happened, then the others."""
     rank = [(op["index"] not in culprits, bool(op.get("maybe")), i) for i, op in enumerate(operations)]
     return [operations[i] for *_, i in sorted(rank)[:MAX_OPERATIONS]]
 
 
-def _culprits(kind: str, finding: Finding, operations: list[ShownOperation]) -> list[int]:
-    """Where the checker names none: the last answer that is certain."""
+def _default_culprits(kind: str, finding: Finding, operations: list[ShownOperation]) -> list[int]:
+    """Returns the impossible operation where the checker names none: usually the last certain answer."""
     if finding.get("cycle") or not operations:
         return []
     if kind in ("not empty", "unexpected", "wrong total", "wrong accounts", "overdrawn", "G1a", "G1b"):
@@ -61,12 +61,12 @@ def _culprits(kind: str, finding: Finding, operations: list[ShownOperation]) -> 
 # Operations that a finding is about, beside those that the checker named; and the culprits among all
 
 
-def _nothing(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
+def _no_related_operations(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
     return [], []
 
 
-def _of_a_set(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
-    """The `add` of the element, and the reads that have or lack it."""
+def _related_in_set(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
+    """Returns the `add` of the element and the reads that have or lack it, and the culprits."""
     kind, element = finding["kind"], finding["element"]
     if len(update := _rows(history, finding, "write")):  # of a key beside the set
         read_rows = _rows(history, finding, "read")
@@ -88,16 +88,16 @@ def _of_a_set(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
     return history.at([*adds, *own]), [op.index for op in history.at(own)]
 
 
-def _of_a_count(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
-    """The additions that may be part of the sum, if they are few enough to be shown."""
+def _related_in_counter(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
+    """Returns the additions that may be part of the sum, if they are few enough, and the wrong read."""
     read = finding["operations"][0]
     c, rows = history.columns, _rows(history, finding, "add")
     begun = rows[c.invoked[rows] <= ended_at(read)]
     return history.at(begun if len(begun) < MAX_OPERATIONS else begun[:0]), [read["index"]]
 
 
-def _of_a_bank(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
-    """The transfers that ran at the same time, and the last read before that was right."""
+def _related_in_bank(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
+    """Returns the transfers near the wrong read and the read before it, and the wrong read's index."""
     read = finding["operations"][0]
     c = history.columns
     moves = np.flatnonzero(c.named("transfer") & (c.outcome != Outcome.FAIL))
@@ -107,32 +107,32 @@ def _of_a_bank(history: History, finding: Finding) -> tuple[list[Op], list[int]]
     return history.at([*reads[-1:].tolist(), *before.tolist(), *near[-8:].tolist()]), [read["index"]]
 
 
-def _of_a_queue(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
-    """The `enqueue` of a value that was dequeued twice or was never certain."""
+def _related_in_queue(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
+    """Returns the `enqueue` of a value that was dequeued twice or unexpectedly, and the culprit."""
     if "element" in finding:
-        return _of_a_set(history, finding)
+        return _related_in_set(history, finding)
     rows = _rows(history, finding, "enqueue")
     puts = [r for r in rows.tolist() if _value(history, r) == finding.get("value")][:2]
     which = -1 if finding["kind"] == "duplicated" else 0
     return history.at(puts), [finding["operations"][which]["index"]] if finding.get("operations") else []
 
 
-def _of_a_lock(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
+def _related_in_lock(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
     return [], [cast("int", finding["index"])]
 
 
 _RELATED = {
-    **dict.fromkeys(OF_LOCKS, _of_a_lock),
-    "lost": _of_a_set,
-    "stale": _of_a_set,
-    "resurrected": _of_a_set,
-    "vanished": _of_a_set,
-    "unexpected": _of_a_queue,
-    "duplicated": _of_a_queue,
-    "out of bounds": _of_a_count,
-    "wrong total": _of_a_bank,
-    "wrong accounts": _of_a_bank,
-    "overdrawn": _of_a_bank,
+    **dict.fromkeys(OF_LOCKS, _related_in_lock),
+    "lost": _related_in_set,
+    "stale": _related_in_set,
+    "resurrected": _related_in_set,
+    "vanished": _related_in_set,
+    "unexpected": _related_in_queue,
+    "duplicated": _related_in_queue,
+    "out of bounds": _related_in_counter,
+    "wrong total": _related_in_bank,
+    "wrong accounts": _related_in_bank,
+    "overdrawn": _related_in_bank,
 }
 
 

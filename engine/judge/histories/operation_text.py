@@ -33,7 +33,7 @@ DONE = {
 
 
 def ended_at(op: ShownOperation) -> int:
-    """When an operation that was answered ended."""
+    """Returns when an operation ended. It must have been answered."""
     return cast("int", op["completed"])
 
 
@@ -54,7 +54,7 @@ def value_after(op: ShownOperation) -> Any:
 
 
 def value(data: Any) -> str:
-    """Short enough for a sentence."""
+    """Returns a value as a text that is short enough for a sentence."""
     if data is None:
         return "nothing"
     if isinstance(data, list | tuple) and len(data) > MAX_ELEMENTS:
@@ -73,7 +73,7 @@ def _json(data: Any) -> str:
 
 
 def steps(transaction: Any) -> list[str]:
-    """The parts of a transaction, one text each."""
+    """Returns a text for each step of a transaction."""
     return [
         f"read {_name(key)} → {value(what)}" if f == "r" else f"{_verb(f)} {_name(key)} {value(what)}"
         for f, key, what in transaction
@@ -97,8 +97,8 @@ def is_transaction(op: ShownOperation) -> bool:
     )
 
 
-def asked(op: ShownOperation) -> str:
-    """What was asked for: `write 9`, `read`, `change 1 to 2`."""
+def request_text(op: ShownOperation) -> str:
+    """Returns what the client asked for, such as `write 9`, `read` or `change 1 to 2`."""
     f, what = op["f"], op["value"]
     if is_transaction(op):
         return "; ".join(steps(op["result"] if op["type"] == "ok" and op["result"] else what))
@@ -113,8 +113,8 @@ def asked(op: ShownOperation) -> str:
 
 
 def label(op: ShownOperation) -> str:
-    """On a bar: what was asked and what came back."""
-    text = asked(op)
+    """Returns the label of an operation's bar in a chart: what was asked, and what came back."""
+    text = request_text(op)
     if op["type"] == "info":
         return f"{text}, outcome unknown"
     if op["type"] == "fail":
@@ -136,16 +136,16 @@ def is_read(op: ShownOperation) -> bool:
 def clause(op: ShownOperation) -> str:
     """A clause whose subject is the client: `was told that 9 was written`."""
     if op["type"] == "info":
-        return f"asked to {asked(op)}, with an unknown outcome"
+        return f"asked to {request_text(op)}, with an unknown outcome"
     if op["type"] == "fail":
-        return f"asked to {asked(op)}, and was refused"
+        return f"asked to {request_text(op)}, and was refused"
     if news := what_was_told(op):
         return f"was told that {news}"
     return f"{'took out' if op['f'] in ('dequeue', 'drain') else 'read'} {value(op['result'])}"
 
 
 def what_was_told(op: ShownOperation) -> str:
-    """Of an operation that succeeded: `9 was written`; "" if the client got a value."""
+    """Returns what a successful operation confirmed, such as `9 was written`, or "" if it got a value."""
     if is_read(op):
         return "the queue was empty" if op["f"] == "dequeue" and op["result"] is None else ""
     if op["f"] == "cas":
@@ -154,4 +154,4 @@ def what_was_told(op: ShownOperation) -> str:
         return DONE["write"].format(v=value(op["value"].get("to")))
     if op["f"] in DONE:
         return DONE[op["f"]].format(v=value(op["value"]))
-    return f"this was done: {asked(op)}"
+    return f"this was done: {request_text(op)}"

@@ -11,7 +11,7 @@ from engine.judge import _stored_sentences
 from engine.judge.histories import operation_text
 from engine.judge.histories._example import example
 from engine.judge.histories.anomalies import anomaly
-from engine.judge.histories.counterexample import Counterexample, witness
+from engine.judge.histories.counterexample import Counterexample, find_counterexample
 from engine.judge.histories.operation_text import (
     clause,
     client,
@@ -24,21 +24,24 @@ from engine.judge.histories.operation_text import (
 )
 from engine.records.updated_keys import NEW_VALUE
 from engine.records.verdict import CycleEdge, Finding, ShownOperation, Story, StoryOperation
-from engine.runtime.crash import wording
+from engine.runtime.crash import log_wording_errors
 
 MAX_STORIES = 8
 Moment = Callable[[int | None], str]
 
 
 def stories(history: History, findings: Sequence[Finding], zero: int | None = None) -> tuple[Story, ...]:
-    """Of the first finding of each kind, then of others. `zero` is second 0 in ns; without it the first call."""
-    with wording("the anomalies"):
+    """Returns stories of the first finding of each kind, and then of others.
+
+    `zero` is second 0 in ns. By default, it is the first call.
+    """
+    with log_wording_errors("the anomalies"):
         return _stories(history, findings, zero)
     return ()
 
 
 def example_lines(told: Iterable[Story]) -> list[str]:
-    """For a terminal: one example for each kind of anomaly, with the technical names after it."""
+    """Returns a line for a terminal with one example of each kind of anomaly, and its technical names."""
     first: dict[str, str] = {}
     for story in told:
         first.setdefault(story.title, story.example)
@@ -55,13 +58,15 @@ def _stories(history: History, findings: Sequence[Finding], zero: int | None) ->
     early = [f for f in findings if (f.get("acknowledged_at") or zero) < zero]
     later = [f for f in findings if (f.get("acknowledged_at") or zero) >= zero]
     write = next((f for f in later if "acknowledged_at" in f), None) if early else None
-    chosen = _chosen([*later, *early] if write and tell(history, write, zero).operations else findings)
+    chosen = _choose_findings(
+        [*later, *early] if write and tell(history, write, zero).operations else findings
+    )
     untold = Counter(finding.get("kind", "") for finding in findings)
     untold -= Counter(finding.get("kind", "") for finding in chosen)
     return tuple(tell(history, finding, zero, untold.pop(finding.get("kind", ""), 0)) for finding in chosen)
 
 
-def _chosen(findings: Sequence[Finding]) -> list[Finding]:
+def _choose_findings(findings: Sequence[Finding]) -> list[Finding]:
     first: dict[str, int] = {}
     for i, finding in enumerate(findings):
         first.setdefault(finding.get("kind", ""), i)
@@ -70,17 +75,17 @@ def _chosen(findings: Sequence[Finding]) -> list[Finding]:
 
 
 def tell(history: History, finding: Finding, zero: int, more: int = 0) -> Story:
-    """Never raises: where the finding has an unknown shape, only its operations are told."""
+    """Returns the story of a finding. If the finding has an unknown shape, it only lists the operations."""
     try:
-        proof = witness(history, finding)
+        proof = find_counterexample(history, finding)
         story = _story(finding, proof, zero, more)
     except (KeyError, TypeError, ValueError, IndexError, AttributeError):
         names = ("operations", "why", "rules_out")
         known = cast("Finding", {name: value for name, value in finding.items() if name in names})
-        plain = _story(known, witness(history, known), zero, more)
+        plain = _story(known, find_counterexample(history, known), zero, more)
         name = anomaly(finding.get("kind", ""))
         return replace(plain, kind=finding.get("kind", ""), title=name.title, means=name.means)
-    with wording("the example of an anomaly"):
+    with log_wording_errors("the example of an anomaly"):
         story = replace(story, example=example(history, finding, proof))
     return story
 
@@ -94,7 +99,7 @@ def _story(finding: Finding, seen: Counterexample, zero: int, more: int) -> Stor
         kind=kind,
         title=name.title,
         means=name.means,
-        sentences=tuple(_sentences(finding, seen, _moments(zero, start, end))),
+        sentences=tuple(_sentences(finding, seen, _time_formatter(zero, start, end))),
         operations=tuple(_operation(op, finding, zero) for op in seen.operations),
         start=(start - zero) / 1e9,
         end=(end - zero) / 1e9,
@@ -107,7 +112,7 @@ def _story(finding: Finding, seen: Counterexample, zero: int, more: int) -> Stor
 
 
 def story_of(finding: Finding) -> Story:
-    """Of a finding alone, as the event `violation` has it: the times of its operations are seconds."""
+    """Returns the story of a finding without its history, from a `violation` event with times in seconds."""
     operations: list[ShownOperation] = [
         {
             **op,
@@ -141,10 +146,10 @@ def _operation(op: ShownOperation, finding: Finding, zero: int) -> StoryOperatio
 
 
 def _element_in_words(op: ShownOperation, finding: Finding) -> tuple[str, str] | None:
-    """Label and clause for the write that a finding about a set names, or for a read of the whole set."""
+    """Returns a label and a clause for the write that a finding about a set names, or for a read of the set."""
     if "element" not in finding or op["type"] != "ok":
         return None
-    write = _write(finding)
+    write = _write_name(finding)
     if op["f"] == "add" and op["value"] == finding["element"]:
         return f"{write} → ok", f"got the acknowledgment for {write}"
     if not isinstance(op["result"], list | tuple):
@@ -154,7 +159,7 @@ def _element_in_words(op: ShownOperation, finding: Finding) -> tuple[str, str] |
     return f"read → {write} {state}", f"read {extent(op)}, and {write} was {state}"
 
 
-def _write(finding: Finding) -> str:
+def _write_name(finding: Finding) -> str:
     """`write #7`: the workload numbers the elements that it adds."""
     element = finding["element"]
     if element == NEW_VALUE and "key" in finding:
@@ -162,8 +167,11 @@ def _write(finding: Finding) -> str:
     return f"write {'#' if isinstance(element, int) else ''}{value(element)}"
 
 
-def _moments(zero: int, start: int, end: int) -> Moment:
-    """Writes ns as seconds or ms, with enough digits to tell `start` from `end`. Clients begin before second 0."""
+def _time_formatter(zero: int, start: int, end: int) -> Moment:
+    """Returns a function that formats ns with enough digits to tell `start` from `end`.
+
+    Times may be negative, since clients begin before second 0.
+    """
     digits = 3 if end - start >= 1e9 else 4 if end - start >= 1e7 else 6
 
     def moment(ns: int | None) -> str:
@@ -181,15 +189,15 @@ def _moments(zero: int, start: int, end: int) -> Moment:
 
 def _sentences(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
     if finding.get("cycle"):
-        yield from _circle(finding["cycle"])
+        yield from _explain_cycle(finding["cycle"])
         return
-    sentences = _SENTENCES.get(finding.get("kind", ""), _plainly)
+    sentences = _SENTENCES.get(finding.get("kind", ""), _explain_plainly)
     yield from sentences(finding, seen, moment)
     if seen.left_out:
         yield f"{count(seen.left_out, 'more operation')} involved, not shown."
 
 
-def _circle(cycle: list[CycleEdge]) -> Iterable[str]:
+def _explain_cycle(cycle: list[CycleEdge]) -> Iterable[str]:
     for edge in cycle:
         yield f"{edge['why']}, so T{edge['from']} must have come before T{edge['to']}."
     if len(cycle) == 2:
@@ -198,7 +206,7 @@ def _circle(cycle: list[CycleEdge]) -> Iterable[str]:
         yield f"The cycle returns to T{cycle[0]['from']}, so these {len(cycle)} transactions can't be put in any order."
 
 
-def _sure(seen: Counterexample) -> list[ShownOperation]:
+def _certain_operations(seen: Counterexample) -> list[ShownOperation]:
     return [op for op in seen.operations if not op.get("maybe")]
 
 
@@ -207,42 +215,42 @@ def _culprit(seen: Counterexample) -> ShownOperation | None:
 
 
 def _sentence(op: ShownOperation, moment: Moment) -> str:
-    """When the client was answered, and what."""
+    """Returns a sentence on when the client got which answer."""
     where = f" ({op['key']})" if op.get("key") is not None else ""
     if op["completed"] is None or op["type"] == "info":
-        return f"{_capitalized(op)} at {moment(op['invoked'])}{where} {clause(op)}."
+        return f"{_capitalized_client(op)} at {moment(op['invoked'])}{where} {clause(op)}."
     return f"At {moment(op['completed'])} {client(op)}{where} {clause(op)}."
 
 
-def _capitalized(op: ShownOperation) -> str:
+def _capitalized_client(op: ShownOperation) -> str:
     return client(op).capitalize()
 
 
-def _plainly(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
-    """One operation after the other, and why it cannot be."""
+def _explain_plainly(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
+    """Yields a sentence for each of the first operations, and then why they are impossible."""
     for op in seen.operations[:6]:
-        yield _transaction(op) if operation_text.is_transaction(op) else _sentence(op, moment)
+        yield _transaction_sentence(op) if operation_text.is_transaction(op) else _sentence(op, moment)
     if why := finding.get("why"):
         yield f"{why[:1].upper()}{why[1:]}."
 
 
-def _transaction(op: ShownOperation) -> str:
+def _transaction_sentence(op: ShownOperation) -> str:
     became = {"ok": "", "fail": ", which was rolled back", "info": ", whose outcome is unknown"}
-    return f"T{op['index']}, of {client(op)}{became[op['type']]}: {operation_text.asked(op)}."
+    return f"T{op['index']}, of {client(op)}{became[op['type']]}: {operation_text.request_text(op)}."
 
 
-def _unordered(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
-    sure, last = _sure(seen), _culprit(seen)
+def _explain_impossible_order(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
+    sure, last = _certain_operations(seen), _culprit(seen)
     if last is None:
-        yield from _plainly(finding, seen, moment)
+        yield from _explain_plainly(finding, seen, moment)
         return
-    yield _against(last, sure, seen.operations, moment)
+    yield _contradiction_sentence(last, sure, seen.operations, moment)
     pending = [op for op in seen.operations if op["type"] == "info"]
     if pending:
-        who = join([f"{client(op)} ({operation_text.asked(op)})" for op in pending[:4]])
+        who = join([f"{client(op)} ({operation_text.request_text(op)})" for op in pending[:4]])
         yield f"Outcome unknown: {who}. The result is impossible whether or not these operations took effect."
-    if older := _older(last, sure):
-        yield f"{value(last['result'])} is older: {_writing(older, moment)}."
+    if older := _overwritten_write(last, sure):
+        yield f"{value(last['result'])} is older: {_earlier_write_clause(older, moment)}."
     if is_read(last):
         where = f"key {finding['key']}" if finding.get("key") is not None else "it"
         yield (
@@ -255,11 +263,11 @@ def _unordered(finding: Finding, seen: Counterexample, moment: Moment) -> Iterab
         yield f"No order of these {number} operations explains all their results{before}."
 
 
-def _against(
+def _contradiction_sentence(
     last: ShownOperation, sure: list[ShownOperation], every: list[ShownOperation], moment: Moment
 ) -> str:
-    """The last answer, and the newest acknowledged operation that contradicts it."""
-    answer = f"{_capitalized(last)} {clause(last)} at {moment(last['completed'])}"
+    """Describes the last answer, and the newest acknowledged operation that contradicts it."""
+    answer = f"{_capitalized_client(last)} {clause(last)} at {moment(last['completed'])}"
     earlier = [
         op
         for op in sure
@@ -279,7 +287,7 @@ def _against(
     return f"{answer}."
 
 
-def _older(last: ShownOperation, sure: list[ShownOperation]) -> ShownOperation | None:
+def _overwritten_write(last: ShownOperation, sure: list[ShownOperation]) -> ShownOperation | None:
     """The operation that wrote what `last` read, if it ended before another one changed the value."""
     if not is_read(last):
         return None
@@ -290,13 +298,12 @@ def _older(last: ShownOperation, sure: list[ShownOperation]) -> ShownOperation |
     return next((w for w in wrote if any(ended_at(w) < op["invoked"] for op in others)), None)
 
 
-def _writing(op: ShownOperation, moment: Moment) -> str:
+def _earlier_write_clause(op: ShownOperation, moment: Moment) -> str:
     return f"{client(op)} {clause(op)} at {moment(op['completed'])}, before the other began"
 
 
-def _element(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
-    """What became of one element of a set."""
-    write = _write(finding)
+def _explain_set_element(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
+    write = _write_name(finding)
     for op in seen.operations:
         if not (words := _element_in_words(op, finding)):
             yield _sentence(op, moment)
@@ -314,7 +321,7 @@ def _element(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable
     }[finding["kind"]]
 
 
-def _session(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
+def _explain_session(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
     for op in seen.operations:
         yield _sentence(op, moment)
     last = _culprit(seen)
@@ -322,7 +329,7 @@ def _session(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable
         yield f"The last answer to {client(last)} is older than an earlier one: {finding['why']}."
 
 
-def _counted(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
+def _explain_counter(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
     last = _culprit(seen)
     if last is None:
         return
@@ -337,11 +344,11 @@ def _counted(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable
     yield f"{finding['why'][:1].upper()}{finding['why'][1:]}."
 
 
-def _queued(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
+def _explain_queue(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[str]:
     if "element" in finding:
-        yield from _element(finding, seen, moment)
+        yield from _explain_set_element(finding, seen, moment)
         return
-    yield from _plainly({"kind": ""}, seen, moment)
+    yield from _explain_plainly({"kind": ""}, seen, moment)
     yield {
         "unexpected": "{v} was dequeued, and {why}.",
         "duplicated": "{v} was dequeued more often than it was enqueued.",
@@ -354,19 +361,19 @@ def _queued(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[
 
 
 _SENTENCES: dict[str, Callable[[Finding, Counterexample, Moment], Iterable[str]]] = {
-    "not linearizable": _unordered,
-    "lost": _element,
-    "stale": _element,
-    "resurrected": _element,
-    "vanished": _element,
-    "unexpected": _queued,
-    "duplicated": _queued,
-    "out of order": _queued,
-    "not empty": _queued,
-    "out of bounds": _counted,
-    "fallen": _plainly,
-    "read your writes": _session,
-    "monotonic reads": _session,
-    "monotonic writes": _session,
-    "writes follow reads": _session,
+    "not linearizable": _explain_impossible_order,
+    "lost": _explain_set_element,
+    "stale": _explain_set_element,
+    "resurrected": _explain_set_element,
+    "vanished": _explain_set_element,
+    "unexpected": _explain_queue,
+    "duplicated": _explain_queue,
+    "out of order": _explain_queue,
+    "not empty": _explain_queue,
+    "out of bounds": _explain_counter,
+    "fallen": _explain_plainly,
+    "read your writes": _explain_session,
+    "monotonic reads": _explain_session,
+    "monotonic writes": _explain_session,
+    "writes follow reads": _explain_session,
 }

@@ -22,13 +22,13 @@ class NoVerdict(Exception):
     """Why the process ended without a verdict."""
 
 
-def within(seconds: float, check: Callable[[], Judgement]) -> Judgement | None:
-    """What `check` returns; None where it takes longer. Raises its EngineError, or NoVerdict."""
+def run_with_time_limit(seconds: float, check: Callable[[], Judgement]) -> Judgement | None:
+    """Runs `check` in a child process. Returns None after `seconds`. Raises its EngineError, or NoVerdict."""
     sys.stdout.flush()  # or the child would print the same again
     sys.stderr.flush()
     reading, writing = os.pipe()
     if not (pid := os.fork()):
-        _answer(check, os.fdopen(writing, "wb"))
+        _run_check_in_child(check, os.fdopen(writing, "wb"))
     os.close(writing)
     try:
         with os.fdopen(reading, "rb") as pipe:
@@ -69,8 +69,8 @@ def _is_readable(pipe: IO[bytes], seconds: float) -> bool:
     return False
 
 
-def _answer(check: Callable[[], Judgement], pipe: IO[bytes]) -> NoReturn:
-    """The whole life of the child."""
+def _run_check_in_child(check: Callable[[], Judgement], pipe: IO[bytes]) -> NoReturn:
+    """Runs `check`, writes its pickled result or error to the pipe, and exits the process."""
     try:
         os.setpgid(0, 0)
         if sys.platform == "linux":

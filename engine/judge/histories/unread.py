@@ -22,7 +22,7 @@ def require_read(judgement: Judgement, history: History, spec: str) -> Judgement
 
 
 def _shows_state(model: Spec, op: Op) -> bool:
-    """A failure can show it too, as that of a compare-and-set that found another value."""
+    """Returns whether the operation shows the stored state, as even a failed compare-and-set can."""
     if op.outcome is Outcome.OK:
         return model.shows_state(op)
     return op.outcome is Outcome.FAIL and model.failed_call(op) is not None

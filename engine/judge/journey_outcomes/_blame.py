@@ -21,10 +21,11 @@ class Blame:
 
     @property
     def usual(self) -> int:
-        """Passes before the first fault."""
+        """Returns in how many passes the user was blamed before the first fault."""
         return sum(row["ended"] < self._run.first_injection for row in self._blamed)
 
     def added_to(self, under: JourneyUnderFault, fault: Fault) -> JourneyUnderFault:
+        """Returns `under` with the passes that blamed the user, or were sent again, during the fault."""
         start, end = period_of(self._run, fault)
         rows = [row for row in self._blamed if start <= row["ended"] < end]
         shown = next((row["request"] for row in rows if "request" in row), None)

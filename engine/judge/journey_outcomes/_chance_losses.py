@@ -11,7 +11,7 @@ RARE = 0.01  # the probability below which a streak of losses is no chance
 
 
 def exceed(is_lost: NDArray[np.bool_], lost_before: int, written_before: int) -> bool:
-    """Whether the other writes, in their order, have more losses or a longer streak than those before the faults explain."""
+    """Returns whether `is_lost` has more losses, or a longer streak, than the rate before the faults explains."""
     if lost_before > MAX_SHARE * written_before:
         return False
     share = _highest_share(lost_before, written_before)

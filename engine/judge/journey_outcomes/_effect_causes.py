@@ -1,4 +1,4 @@
-"""What explains a lost or duplicated mark, if not the fault that was active: see `journey_effects.blamed`."""
+"""Finds what explains a lost or duplicated mark, if not the fault of `journey_effects.blamed_faults`."""
 
 from typing import NamedTuple
 
@@ -32,7 +32,7 @@ class Losses(NamedTuple):
 
 def _has_reset(run: Recording) -> bool:
     """Whether the run reset open connections before its baseline, to put a proxy for requests in place."""
-    has_link = destinations.links(run.experiment) or any(node.upstream for node in run.target.nodes)
+    has_link = destinations.link_nodes(run.experiment) or any(node.upstream for node in run.target.nodes)
     return not has_link and any(
         isinstance(step.fault, request_faults.RequestFault) for step in run.experiment.faults
     )
@@ -45,7 +45,9 @@ class Causes:
         self._run, self._marks, self._state = run, marks, state
         self._effect = run.experiment.journeys[journey].effects[effect]
         self._no_fault = OWN_RESET if _has_reset(run) else ""
-        self._has_broker = any(kinds.of(service.kind).is_broker for service in (run.target, *run.watched))
+        self._has_broker = any(
+            kinds.facts_of(service.kind).is_broker for service in (run.target, *run.watched)
+        )
         self._passes = run.all_passes[run.all_passes["probe"] == journey]
         file = recorded.early_file(run.directory, journey, effect)
         self._read_at = state.get("early_at", 0) if file.exists() else 0
@@ -57,6 +59,7 @@ class Causes:
         self._seen = np.union1d(self._early, later) if self._effect.store_key else self._early
 
     def _over_before(self, numbers: Numbers, time: int) -> NDArray[np.bool_]:
+        """Returns which of these passes were over before `time`."""
         due = self._passes["scheduled"]
         return np.isin(numbers, self._marks.number(due[due + self._passes["latency"] < time]))
 
@@ -65,6 +68,7 @@ class Causes:
         return self._over_before(numbers, self._read_at - SETTLED) & ~np.isin(numbers, self._early)
 
     def vanished(self, lost: Numbers) -> int | None:
+        """Counts the lost marks that an earlier reading had shown, or returns None without such a reading."""
         return int(np.isin(lost, self._seen).sum()) if self._read_at or len(self._seen) else None
 
     def of_duplicates(self, twice: Numbers, faults: list[str]) -> list[str]:
@@ -112,7 +116,9 @@ class Causes:
         unseen = np.setdiff1d(lost, self._seen)
         if self._has_stalled_in_part(unseen):
             return unseen
-        return unseen[len(unseen) - min(max(self._stalled(later), self._state.get("held", 0)), len(unseen)) :]
+        return unseen[
+            len(unseen) - min(max(self._count_stalled(later), self._state.get("held", 0)), len(unseen)) :
+        ]
 
     def _has_stalled_in_part(self, unseen: Numbers) -> bool:
         """Whether passes still went missing between others after the recovery, as when one partition has no consumer."""
@@ -120,7 +126,7 @@ class Causes:
         recovered = max(run.last_rollback, run.end - int(run.experiment.recovery.stable * NS))
         return self._has_broker and int((self._marks.due(unseen) >= recovered).sum()) >= MIN_STALLED
 
-    def _stalled(self, later: Numbers) -> int:
+    def _count_stalled(self, later: Numbers) -> int:
         """Returns how many of the `later` passes may wait for a consumer that is idle."""
         waiting = np.setdiff1d(later, self._early)
         goes_on = len(waiting) >= MIN_STALLED and self._marks.due(int(waiting[-1])) >= self._run.last_rollback

@@ -30,6 +30,7 @@ class _Waits(NamedTuple):
 
     @property
     def least(self) -> Numbers:
+        """Returns for how long each write was on its way at least."""
         return (self.absent - self.sent).clip(0)
 
     @property
@@ -39,11 +40,12 @@ class _Waits(NamedTuple):
 
     @property
     def most(self) -> Numbers:
+        """Returns for how long each write was on its way at most."""
         return (self.listed - self.sent).clip(0)
 
     @property
     def likely(self) -> Numbers:
-        """The middle where the readings were close together, and else what is certain."""
+        """Returns the middle of `least` and `most` where the readings were close together, or else `least`."""
         return np.where(self.most - self.least <= MAX_SPREAD, (self.least + self.most) // 2, self.least)
 
 
@@ -104,14 +106,17 @@ def _waits(run: Recording, journey: int, effect: int, marks: Marks, store: str) 
 
 
 def _time_before_write(run: Recording, journey: int, passes: Samples) -> int:
-    """Only whole passes are timed. So if other steps come first, the write counts as sent when a pass usually ends."""
+    """Estimates how many ns into a pass its write is sent.
+
+    Only whole passes are timed. So if other steps come first, it is the usual duration of a pass.
+    """
     usual = passes["latency"][passes["scheduled"] < run.first_injection]
     return int(np.median(usual)) if len(usual) and run.experiment.journeys[journey].acknowledging_step else 0
 
 
 def _stores(run: Recording, store: str) -> list[str]:
     """Returns the service that the data check reads. A request or a command may read any database of the run."""
-    known = ((service.name, kinds.of(service.kind)) for service in (run.target, *run.watched))
+    known = ((service.name, kinds.facts_of(service.kind)) for service in (run.target, *run.watched))
     databases = [name for name, kind in known if kind.stores and not (kind.in_memory or kind.is_broker)]
     return [store] if store else databases
 

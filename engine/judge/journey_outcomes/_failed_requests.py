@@ -12,7 +12,10 @@ from engine.judge.result_parts.journey_result import FailedRequest
 def first_failure(
     run: Recording, failures: Sequence[FailedPass], fault: Fault, *, after_rollback: bool = False
 ) -> FailedRequest | None:
-    """A pass that began under one fault counts for that fault, even if it fails during the next."""
+    """Returns the first request that failed under the fault, or after its rollback.
+
+    A pass that began under one fault counts for that fault, even if it fails during the next.
+    """
     if not failures:
         return None
     healed = math.inf if fault.healed_at is None else fault.healed_at

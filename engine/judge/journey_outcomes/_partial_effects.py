@@ -20,21 +20,24 @@ def partial_passes(
     states: Sequence[EffectState],
     results: Sequence[EffectResult],
 ) -> Numbers | None:
-    """Returns None where a list may be incomplete, or where the run did not wait for a refund or a late entry."""
+    """Returns the failed passes that left this effect without the one that it requires.
 
-    def listed(i: int) -> Numbers:
+    Returns None if a list may be incomplete, or the run did not wait for a refund or a late entry.
+    """
+
+    def read_marks(i: int) -> Numbers:
         return np.fromfile(recorded.effect_file(run.directory, journey, i), "<i8")
 
     required = states[effect]["requires"]
     if any(results[i].found is None for i in (effect, *required)):
         return None
-    alone = recorded.alone(failed, listed(effect), [listed(i) for i in required])
+    alone = recorded.alone(failed, read_marks(effect), [read_marks(i) for i in required])
     if not len(alone):
         return alone
 
     def is_whole(i: int) -> bool:
         state = states[i]
-        may_go_on = state.get("page") in PAGE_SIZES and alone[0] > listed(i).max(initial=-1)
+        may_go_on = state.get("page") in PAGE_SIZES and alone[0] > read_marks(i).max(initial=-1)
         is_cut = may_go_on or state.get("has_more") or state.get("capped") or state.get("arriving")
         return not is_cut and results[i].verdict is not Verdict.UNKNOWN
 

@@ -19,7 +19,7 @@ from engine.judge.journey_outcomes._effect_causes import UNDER_WAY, Causes
 from engine.judge.journey_outcomes._partial_effects import partial_passes
 from engine.judge.journey_outcomes.journey_words import Words as Words
 from engine.judge.journey_outcomes.journey_words import as_done as as_done
-from engine.judge.journey_outcomes.journey_words import described
+from engine.judge.journey_outcomes.journey_words import describe_writes
 from engine.judge.journey_outcomes.journey_words import is_participle as is_participle
 from engine.judge.recording import Recording
 from engine.judge.result_parts.journey_result import (
@@ -51,24 +51,24 @@ class Counted(NamedTuple):
     ] = ()  # the time and the fault's id of each pass that is lost for certain
 
 
-def counted(run: Recording, journey: int) -> list[Counted]:
-    """One for each effect of the journey with that number."""
+def count_effects(run: Recording, journey: int) -> list[Counted]:
+    """Counts the lost, duplicated and partial writes for each effect of the journey with that number."""
 
     def with_headline(result: EffectResult) -> EffectResult:
-        writes = described(run.experiment.journeys[journey].name, result, names_journey=True)
+        writes = describe_writes(run.experiment.journeys[journey].name, result, names_journey=True)
         return replace(result, headline="; ".join(writes.clauses))
 
-    return [count._replace(result=with_headline(count.result)) for count in _counts(run, journey)]
+    return [count._replace(result=with_headline(count.result)) for count in _count_all_effects(run, journey)]
 
 
-def _counts(run: Recording, journey: int) -> list[Counted]:
+def _count_all_effects(run: Recording, journey: int) -> list[Counted]:
     effects, states = run.experiment.journeys[journey].effects, recorded.states(run.directory)
     if not states:
-        return [_unread(effect, "the journey never began", 0) for effect in effects]
+        return [_inconclusive_count(effect, "the journey never began", 0) for effect in effects]
     marks = Marks(states[journey]["prefix"], states[journey]["origin"])
-    acknowledged = recorded.acknowledged(run.all_passes, journey, marks)
-    own, failed = states[journey]["effects"], recorded.failed(run.all_passes, journey, marks)
-    counts = [_count(run, journey, i, marks, acknowledged, state) for i, state in enumerate(own)]
+    acknowledged = recorded.acknowledged_passes(run.all_passes, journey, marks)
+    own, failed = states[journey]["effects"], recorded.failed_passes(run.all_passes, journey, marks)
+    counts = [_count_effect(run, journey, i, marks, acknowledged, state) for i, state in enumerate(own)]
     results = [count.result for count in counts]
     for i, state in enumerate(own):
         if required := tuple(effects[other].name for other in state.get("requires", ())):
@@ -82,6 +82,7 @@ def _counts(run: Recording, journey: int) -> list[Counted]:
 def _with_partial(
     run: Recording, journey: int, marks: Marks, count: Counted, alone: Numbers | None
 ) -> Counted:
+    """Adds to a count the failed passes, `alone`, that left the effect without the one that it requires."""
     result = replace(count.result, partial=None if alone is None else len(alone))
     if alone is None and result.verdict is Verdict.HELD:
         why = f"the comparison with {result.requires[0]} is incomplete"
@@ -90,26 +91,27 @@ def _with_partial(
         return count._replace(result=result)
     passes = run.all_passes[run.all_passes["probe"] == journey]
     early = passes["scheduled"][passes["scheduled"] + passes["latency"] < run.first_injection - UNDER_WAY]
-    faults = np.where(np.isin(alone, marks.number(early)), "", blamed(run, marks.due(alone)))
+    faults = np.where(np.isin(alone, marks.number(early)), "", blamed_faults(run, marks.due(alone)))
     wrong = [*zip(repeat(PARTIAL), alone.tolist(), faults.tolist())]
     result = replace(
         result,
         verdict=Verdict.VIOLATED,
         marks=(
             *result.marks,
-            *_marks(run, journey, marks, [(*each, 1) for each in wrong[:MAX_MARKS]], _NONE),
+            *_wrong_marks(run, journey, marks, [(*each, 1) for each in wrong[:MAX_MARKS]], _NONE),
         ),
     )
     return count._replace(result=result, faults=(*count.faults, *wrong))
 
 
-def _count(
+def _count_effect(
     run: Recording, journey: int, i: int, marks: Marks, acknowledged: Numbers, state: EffectState
 ) -> Counted:
+    """Compares the marks that effect `i` found with the acknowledged ones, and judges the difference."""
     effect = run.experiment.journeys[journey].effects[i]
     file, why = recorded.effect_file(run.directory, journey, i), state.get("error") or "the run ended early"
     if not state.get("read") or not file.exists():
-        return _unread(effect, why, len(acknowledged))
+        return _inconclusive_count(effect, why, len(acknowledged))
     found, times = np.unique(np.fromfile(file, "<i8"), return_counts=True)
     missing = _NONE if effect.may_be_lost else np.setdiff1d(acknowledged, found)
     causes, later = Causes(run, journey, i, marks, state), acknowledged[acknowledged > found.max(initial=-1)]
@@ -123,12 +125,12 @@ def _count(
         _NONE if undecided or arriving else missing,
         _NONE if effect.may_repeat else found[times > 1],
     )
-    blames = causes.losses(lost, acknowledged, found, blamed(run, marks.due(lost)))
+    blames = causes.losses(lost, acknowledged, found, blamed_faults(run, marks.due(lost)))
     queued = causes.may_arrive(lost, later) if len(lost) else _NONE
     allowed = allowed_losses(run)
     if arriving or len(queued):  # an RPO allows a loss, and not that work stays in a queue
         allowed = replace(allowed, max_lost_writes=allowed.max_lost_writes or 0)
-    too_many = not undecided and not allowed.allows_loss(len(missing), _span(marks, missing))
+    too_many = not undecided and not allowed.allows_loss(len(missing), _span_in_seconds(marks, missing))
     is_unexplained = too_many and not blames.by_fault
     is_overdue = effect.within and state.get("found_later")
     if len(twice) or is_overdue or (too_many and blames.by_fault):
@@ -137,7 +139,11 @@ def _count(
         verdict = Verdict.UNKNOWN if undecided or is_unexplained else Verdict.HELD
     losses = [*zip(repeat(LOST), lost.tolist(), blames.faults)]
     repeats = [
-        *zip(repeat(DUPLICATED), twice.tolist(), causes.of_duplicates(twice, blamed(run, marks.due(twice))))
+        *zip(
+            repeat(DUPLICATED),
+            twice.tolist(),
+            causes.of_duplicates(twice, blamed_faults(run, marks.due(twice))),
+        )
     ]
     wrong = [(*loss, 0) for loss in losses[:MAX_MARKS]]
     wrong += [
@@ -155,7 +161,7 @@ def _count(
         found=len(found),
         lost=len(lost) if is_counted else None,
         duplicated=None if effect.may_repeat else len(twice),
-        marks=tuple(_marks(run, journey, marks, wrong, acknowledged)),
+        marks=tuple(_wrong_marks(run, journey, marks, wrong, acknowledged)),
         last_found_at=run.at(marks.due(int(found[-1]))) if len(found) else None,
         missing_since=len(later),
         vanished=causes.vanished(lost),
@@ -167,36 +173,36 @@ def _count(
         within=effect.within,
         why_not_counted=why if undecided else "",
         store=(effect.service or run.target.name) if effect.store_key else "",
-        lost_span=_span(marks, certain),
+        lost_span=_span_in_seconds(marks, certain),
     )
     result = _effect_delays.with_delays(run, journey, i, marks, result)
     if len(queued) and state.get("read_at") and run.faults:
         since = marks.due(int(queued[0]))
         result = _effect_delays.with_open_backlog(
-            run, result, since, state["read_at"], blamed(run, marks.due(queued))[0]
+            run, result, since, state["read_at"], blamed_faults(run, marks.due(queued))[0]
         )
     fault_of = {number: fault for _, number, fault in losses}
     dated = tuple((marks.due(number), fault_of[number]) for number in certain.tolist())
     return Counted(result, marks.due(lost), marks.due(twice), (*losses, *repeats), dated)
 
 
-def _span(marks: Marks, passes: Numbers) -> float | None:
+def _span_in_seconds(marks: Marks, passes: Numbers) -> float | None:
     return round(float(np.ptp(marks.due(passes))) / 1e9, 6) if len(passes) else None
 
 
 def allowed_losses(run: Recording) -> Objectives:
-    """An experiment's own limits are about its workload, and without one about each effect."""
+    """Returns the limits on an effect's lost writes. The experiment's own apply only without a workload."""
     experiment = run.experiment
     return experiment.objectives if experiment.workload else experiment.limits
 
 
-def _unread(effect: Effect, why: str, acknowledged: int) -> Counted:
+def _inconclusive_count(effect: Effect, why: str, acknowledged: int) -> Counted:
     return Counted(
         EffectResult(effect.name, effect.times, Verdict.UNKNOWN, "", acknowledged, why_not_counted=why)
     )
 
 
-def _marks(
+def _wrong_marks(
     run: Recording, journey: int, marks: Marks, wrong: list[tuple[str, int, str, int]], acknowledged: Numbers
 ) -> Iterator[WrongMark]:
     as_text = run.experiment.journeys[journey].sends("mark")
@@ -217,8 +223,8 @@ def _marks(
         )
 
 
-def blamed(run: Recording, dues: Numbers) -> list[str]:
-    """For each pass the id of a fault: the latest that was injected when the pass began, or else the first.
+def blamed_faults(run: Recording, dues: Numbers) -> list[str]:
+    """Returns for each pass the id of the latest fault injected when it began, or else of the first.
 
     A fault also harms passes just before it, as when a failover loses acknowledged writes. So the last second before
     an injection counts for that fault, unless an earlier one was still active.

@@ -9,7 +9,7 @@ from engine.formats import text
 from engine.judge.result_parts.journey_result import EffectResult, JourneyResult
 from engine.records.verdict import Verdict
 
-__all__ = ["Fate", "Words", "Writes", "as_done", "described", "is_participle", "latest", "worst"]
+__all__ = ["Fate", "Words", "Writes", "as_done", "describe_writes", "is_participle", "latest", "worst"]
 
 MAX_IN_SECONDS = 120  # a longer delay is given in minutes
 WRITE, STORED = "write", "stored"  # where the names give no noun, and no verb
@@ -64,12 +64,12 @@ def is_participle(effect: str) -> bool:
 
 
 def as_done(effect: str) -> str:
-    """The name as it follows `the order was`: `charged`, `stored in db`, `in ledger`."""
+    """Returns an effect's name as it follows `the order was`: `charged`, `stored in db`, `in ledger`."""
     return effect if is_participle(effect.partition(" in ")[0]) else f"in {effect}"
 
 
 def _noun(journey: str, effect: str) -> str:
-    """`order` for the journeys `order`, `Orders`, `place an order` and `POST /orders`, or the effect `orders`."""
+    """Returns the noun for a journey's writes: `order` for `Orders`, `place an order` or `POST /orders`."""
     words = [word for word in re.split(r"[\s/_-]+", journey.lower()) if word not in ("", "a", "an")]
     words = words[:-1] if len(words) > 1 and words[-1].isdecimal() else words
     names = words[-1:] if len(words) == 1 or (len(words) == 2 and words[0] in _VERBS) else []
@@ -106,12 +106,12 @@ class Words:
         return f"{self._prefix}{self.noun}s {rest}" if self._prefix else f"{self.noun.capitalize()}s {rest}"
 
     def lost(self, lost: int, total: int) -> str:
-        """An order that was stored, but never mailed, is not a lost order."""
+        """Says how many writes were lost. An order that was stored, but never mailed, is not called lost."""
         is_stored = self._done.startswith((STORED, "saved", "in "))
         return f"{self._some(lost, total)} lost" if is_stored else self.missing(lost, total)
 
     def missing(self, lost: int, total: int) -> str:
-        """As `lost`, for a sentence that goes on."""
+        """Says how many writes never had the effect, in a form that a sentence can go on from."""
         return f"{self._some(lost, total)} {'not' if self._done.startswith('in ') else 'never'} {self._done}"
 
     def stalled(self, missing: int, total: int) -> str:
@@ -143,7 +143,7 @@ class Words:
         return f"{self._some(twice, total)} {self._twice(most)}"
 
     def repeated(self, twice: int, most: int) -> str:
-        """As `duplicated`, without a total: writes that were never acknowledged can be repeated too."""
+        """Says how many writes were repeated, without a total, since unacknowledged ones can be too."""
         return f"{self._prefix}{text.count(twice, self.noun)} {_was(twice)} {self._twice(most)}"
 
     def partial(self, failed: int, required: str) -> str:
@@ -154,22 +154,26 @@ class Words:
         return f"{self._some(total, total)} {self._done} {times.replace('-', ' ')}"
 
 
-def described(journey: str, effect: EffectResult, *, names_journey: bool = False) -> Writes:
-    """Works for the results of every release."""
+def describe_writes(journey: str, effect: EffectResult, *, names_journey: bool = False) -> Writes:
+    """Returns what became of an effect's writes, in words. It works for the results of every release."""
     words = Words(journey, effect.name, names_journey=names_journey)
-    fates, clauses = zip(*(list(_problems(words, effect)) or [_arrived(words, effect)]), strict=True)
+    fates, clauses = zip(
+        *(list(_problems(words, effect)) or [_describe_arrived_writes(words, effect)]), strict=True
+    )
     missing = effect.missing or effect.lost or 0
     return Writes(fates[0], clauses, effect.certainly_lost, effect.acknowledged, words.noun, missing)
 
 
 def worst(journeys: Iterable[JourneyResult]) -> Writes | None:
-    """The effect that a headline and a tile tell of; None without effects."""
+    """Describes the writes of the worst effect, for a headline or a tile. Returns None without effects."""
 
     def rank(pair: tuple[EffectResult, Writes]) -> tuple[int, int, int, float]:
         effect, writes = pair
         return -list(Verdict).index(effect.verdict), writes.fate.value, -effect.wrong, -effect.longest_delay
 
-    pairs = [(effect, described(journey.name, effect)) for journey in journeys for effect in journey.effects]
+    pairs = [
+        (effect, describe_writes(journey.name, effect)) for journey in journeys for effect in journey.effects
+    ]
     return min(pairs, key=rank)[1] if pairs else None
 
 
@@ -227,7 +231,7 @@ def _problems(words: Words, effect: EffectResult) -> Iterator[tuple[Fate, str]]:
         yield Fate.NOT_COUNTED, words.not_counted(effect.why_not_counted)
 
 
-def _arrived(words: Words, effect: EffectResult) -> tuple[Fate, str]:
+def _describe_arrived_writes(words: Words, effect: EffectResult) -> tuple[Fate, str]:
     if not effect.is_late:
         return Fate.INTACT, words.as_expected(effect.acknowledged, effect.times)
     return Fate.LATE, words.delayed(effect) + (", and none was lost" if effect.lost == 0 else "")

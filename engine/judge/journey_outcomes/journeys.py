@@ -12,7 +12,7 @@ from engine.experiment.journeys import JourneyState
 from engine.formats import text
 from engine.journeys import recorded
 from engine.judge.availability.causes import failed_request
-from engine.judge.availability.during_faults import during, limits_of_journey, period_of, steps
+from engine.judge.availability.during_faults import limits_of_journey, period_of, readings_during, steps
 from engine.judge.availability.probe_recovery import Recoveries
 from engine.judge.availability.recovery import Recovery, Times, availability, measures
 from engine.judge.expectations import NO_OUTAGE, NOT_RECOVERED, expectations
@@ -21,7 +21,7 @@ from engine.judge.journey_outcomes._blame import Blame
 from engine.judge.journey_outcomes._changed_answers import Answers
 from engine.judge.journey_outcomes._failed_requests import first_failure
 from engine.judge.journey_outcomes.journey_effects import Counted
-from engine.judge.limits import expect_of_journey, judged_by, named
+from engine.judge.limits import expect_of_journey, judged_by, with_service_name
 from engine.judge.recording import Recording
 from engine.judge.result import Fault
 from engine.judge.result_parts.journey_result import (
@@ -46,27 +46,27 @@ MIN_SLOWER = 0.05  # seconds; a busy machine adds less than that to most passes
 _HEALTH_PAGE = re.compile(r"health|ready|alive|live[zn]|\b(live|ping|status|up)\b| /$", re.IGNORECASE)
 
 
-def judged(
+def judge_journeys(
     run: Recording, recoveries: Recoveries, ending: str
 ) -> tuple[list[JourneyResult], list[Judgement]]:
-    """The figures of each journey, and the judgements of its limits and its effects."""
+    """Returns the figures of each journey, and the judgements of its limits and its effects."""
     results, judgements = [], []
     for i, state in enumerate(run.journeys):
-        effects = journey_effects.counted(run, i)
+        effects = journey_effects.count_effects(run, i)
         results.append(_figures(run, i, recoveries[state.name], effects))
         with_backlogs = _with_backlogs(run, recoveries[state.name], results[-1])
-        own = [*_limits(run, i, with_backlogs, ending), *_too_seldom(run, state)]
+        own = [*_judge_limits(run, i, with_backlogs, ending), *_judge_coverage(run, state)]
         if any(effect.result.missing or effect.result.wrong for effect in effects):
             own = [
                 replace(each, measured="no errors") if each.measured == NO_OUTAGE else each for each in own
             ]
-        judgements += [named(state.name, judgement) for judgement in own]
+        judgements += [with_service_name(state.name, judgement) for judgement in own]
         judgements += [journey_effects.judgement(run, state.name, effect.result) for effect in effects]
     return results, judgements
 
 
 def _with_backlogs(run: Recording, recoveries: Sequence[Recovery], journey: JourneyResult) -> list[Recovery]:
-    """A journey has recovered from a fault only when its late writes have arrived."""
+    """Extends the journey's recovery from each fault until its late writes have arrived."""
     by_fault = dict(zip((fault.id for fault in run.faults), recoveries, strict=True))
     for backlog in filter(None, (effect.backlog for effect in journey.effects)):
         own = by_fault[backlog.fault]
@@ -80,8 +80,8 @@ def _with_backlogs(run: Recording, recoveries: Sequence[Recovery], journey: Jour
     return list(by_fault.values())
 
 
-def _limits(run: Recording, i: int, recoveries: Sequence[Recovery], ending: str) -> Iterator[Judgement]:
-    """A journey that never recovered is named with the request at which it fails."""
+def _judge_limits(run: Recording, i: int, recoveries: Sequence[Recovery], ending: str) -> Iterator[Judgement]:
+    """Judges the limits of journey `i`. If it never recovered, the headline names the failing request."""
     state = run.journeys[i]
     name, expect = state.name, expect_of_journey(run.experiment, state)
     raw, in_time = {name: run.readings[name]}, {name: run.judged[name]}
@@ -94,12 +94,12 @@ def _limits(run: Recording, i: int, recoveries: Sequence[Recovery], ending: str)
     yield from limits_of_journey(run, state, expect)
 
 
-def _too_seldom(run: Recording, state: JourneyState) -> Iterator[Judgement]:
-    """A fault that fell between two passes was not tested."""
+def _judge_coverage(run: Recording, state: JourneyState) -> Iterator[Judgement]:
+    """Yields an inconclusive judgement if a fault fell between two passes, and so was not tested."""
     for step in steps(run.faults):
         periods = [period_of(run, fault) for fault in step]
         is_short = all(end - start < state.every * NS for start, end in periods)
-        if is_short and not len(during(run.readings[state.name], periods).good):
+        if is_short and not len(readings_during(run.readings[state.name], periods).good):
             why = f"Not tested: no request during {step[0].name}. Raise the rate"
             yield Judgement("passes", Verdict.UNKNOWN, why, "a request during each fault", "not tested")
             return
@@ -116,7 +116,10 @@ def _figures(run: Recording, i: int, recoveries: Sequence[Recovery], effects: li
     answers, blame = Answers(run, i), Blame(run, i)
     faults = (
         replace(
-            blame.added_to(answers.added_to(_under(run, state, fault, recovery, usual["p50"]), fault), fault),
+            blame.added_to(
+                answers.added_to(_figures_under_fault(run, state, fault, recovery, usual["p50"]), fault),
+                fault,
+            ),
             lost=wrong[LOST, fault.id],
             loss=_loss(run, fault, effects),
             duplicated=wrong[DUPLICATED, fault.id],
@@ -147,15 +150,15 @@ def _loss(run: Recording, fault: Fault, effects: Sequence[Counted]) -> Loss | No
     return Loss(len(times), run.at(min(times)), run.at(max(times))) if times else None
 
 
-def _under(
+def _figures_under_fault(
     run: Recording, state: JourneyState, fault: Fault, recovery: Recovery, usual: float | None
 ) -> JourneyUnderFault:
-    """It failed if its errors exceed the tolerance, during the fault or until it had recovered from it."""
+    """Measures a journey under a fault. It failed if its errors exceeded the tolerance before it recovered."""
     period, passes = period_of(run, fault), run.readings[state.name]
-    values = measures(within := during(passes, [period]))
+    values = measures(within := readings_during(passes, [period]))
     later = [start for start, _ in run.windows if start > period[0]]
     until = max(period[1], min([recovery.over or run.end, *later]))
-    shares = (values["availability"], availability(during(passes, [(period[0], until)])))
+    shares = (values["availability"], availability(readings_during(passes, [(period[0], until)])))
     least = state.tolerance.bound("availability") or 1.0
     if not len(within.good):
         impact = UNTESTED
@@ -165,7 +168,7 @@ def _under(
         slow = usual is not None and (values["p50"] or 0.0) > max(SLOWER_BY * usual, usual + MIN_SLOWER)
         impact = SLOWER if slow else UNAFFECTED
     probes = [s.name for s in run.experiment.steady_state if s.service == state.service]
-    checks = [good for name in probes if len(good := during(run.readings[name], [period]).good)]
+    checks = [good for name in probes if len(good := readings_during(run.readings[name], [period]).good)]
     open_for = np.minimum(within.completed, period[1]) - np.maximum(within.scheduled, period[0])
     return JourneyUnderFault(
         fault=fault.id,
@@ -186,7 +189,7 @@ def _under(
 
 
 def _timed_out(run: Recording, state: JourneyState) -> Times:
-    """When those passes were due."""
+    """Returns when the journey's passes that timed out were due."""
     own = run.passes[run.passes["probe"] == run.journeys.index(state)]
     due: Times = own["scheduled"][own["status"] == Status.TIMEOUT]
     return due
@@ -196,8 +199,8 @@ def _seconds(ns: int | None) -> float | None:
     return None if ns is None else round(ns / NS, 6)
 
 
-def proven(run: Recording) -> list[Judgement]:
-    """The part of the evidence which says that the effects could be read before the faults."""
+def judge_data_checks(run: Recording) -> list[Judgement]:
+    """Returns the evidence that the journeys' effects could be read before the faults."""
     effects = [effect for state in recorded.states(run.directory) for effect in state["effects"]]
     working = sum(bool(effect.get("proven")) for effect in effects)
     figure = f"{text.count(working, 'data check')} worked before the fault"

@@ -30,7 +30,7 @@ GOOD = (Status.OK, Status.STANDBY)
 def nodes(
     run: Recording, ending: str, exits: Sequence[Json], failed_starts: Sequence[FailedStart]
 ) -> tuple[NodeAtEnd, ...]:
-    """Leaves out each node whose state is unknown. Checks go on while the workload ends, and those count too."""
+    """Returns the last known state of each node. Checks go on while the workload ends, and count too."""
     found = {key: NodeAtEnd(*key, DOWN) for key in _not_started_again(run, exits, failed_starts)}
     sent = samples.load(run.directory / "samples.bin")
     sent = sent[sent["status"] != Status.OVERLOAD]
@@ -58,7 +58,10 @@ def _not_started_again(
 
 
 def _state(run: Recording, lane: Lane, checks: Samples, ending: str) -> str:
-    """Returns "" if the checks can't tell. A run that ended early gave a running node no time to recover."""
+    """Returns a node's state by its last checks, or "" if they can't tell.
+
+    A run that ended early gave a running node no time to recover.
+    """
     if run.faults:
         checks = checks[checks["scheduled"] >= run.last_rollback]
     last = checks["status"][-LAST_FAILED:]
@@ -78,7 +81,10 @@ def _all_failed(statuses: Samples) -> bool:
 
 
 def workload_data(run: Recording) -> WorkloadData | None:
-    """Returns None if no workload has written anything, and for runs of releases that did not name their data."""
+    """Returns whether the test data was kept, removed or left behind.
+
+    Returns None if no workload has written anything, or if the run's release did not name its data.
+    """
     noted = run.dataset
     if "name" not in noted:
         return None

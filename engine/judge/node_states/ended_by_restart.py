@@ -20,7 +20,7 @@ NOTICED = 5.0  # seconds by which an exit may be seen later than the end of the 
 OF_RECOVERY = ("recovers", "recovery after rollback")
 
 
-def marked(run: Recording, fault: Fault, exits: Sequence[Json]) -> Fault:
+def mark_if_ended_by_restart(run: Recording, fault: Fault, exits: Sequence[Json]) -> Fault:
     """Returns the fault as not tested if the exit of one of its nodes has ended it there."""
     if fault.name not in FAULTS or FAULTS.get(fault.name).breaks not in SURROUNDINGS:
         return fault
@@ -43,7 +43,7 @@ def marked(run: Recording, fault: Fault, exits: Sequence[Json]) -> Fault:
 
 
 def without_recovery(measured: Sequence[Recovery], faults: Sequence[Fault]) -> list[Recovery]:
-    """Removes the recovery times of such faults. `measured` has one entry for each fault."""
+    """Removes the recovery times of faults that a restart ended. `measured` has one entry for each fault."""
     return [
         replace(taken, from_injected=None, from_healed=None, longest=None, back=None)
         if fault.ended_by_restart
@@ -52,8 +52,8 @@ def without_recovery(measured: Sequence[Recovery], faults: Sequence[Fault]) -> l
     ]
 
 
-def uncounted(judgements: Sequence[Judgement], faults: Sequence[Fault]) -> list[Judgement]:
-    """Returns the judgements, with no limit on the recovery passed where such a fault is among `faults`."""
+def invalidate_recovery_limits(judgements: Sequence[Judgement], faults: Sequence[Fault]) -> list[Judgement]:
+    """Makes the passed limits on the recovery inconclusive if a restart ended one of the faults."""
     if not (cut := next((fault for fault in faults if fault.ended_by_restart), None)):
         return list(judgements)
     why = f"{text.capitalize(cut.name)} not tested: {cut.untested}"

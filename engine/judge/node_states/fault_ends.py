@@ -8,7 +8,7 @@ from engine.judge.result import Fault
 from engine.records.events import Event
 
 
-def added(fault: Fault, events: Sequence[Event], target: str) -> Fault:
+def add_real_end(fault: Fault, events: Sequence[Event], target: str) -> Fault:
     """Returns the fault with `ended_at` and `started_by_rollback`, as far as the events tell them."""
     own = (event.data for event in events if event.kind == "fault" and event.data["id"] == fault.id)
     rollback = next((data for data in own if data["state"] == "clean"), None)

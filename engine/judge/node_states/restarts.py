@@ -20,6 +20,7 @@ NOT_ACCEPTED = re.compile(r"(?i)connection refused|no route to host")
 
 
 def rows(run: Recording) -> list[Json]:
+    """Returns a row for each node on how it took a fault such as `deploy` or `cold-start`."""
     events = {e.data["id"]: e.data for e in run.events if e.kind == "fault" and e.data.get("observed")}
     return [
         {
@@ -47,6 +48,7 @@ def figures(run: Recording) -> list[Json]:
 
 
 def _shutdown(run: Recording, observed: Json) -> Json:
+    """Returns when the node was signaled and stopped, and which requests it finished or cut off."""
     signaled, stopped = observed["signaled"], observed.get("stopped", run.end)
     row = {"signaled_at": run.at(signaled), "stopped_at": run.at(stopped)}
     if "requests" not in observed:
@@ -59,7 +61,7 @@ def _shutdown(run: Recording, observed: Json) -> Json:
     failed_before = {(r["journey"], r["status"]) for r in broken if signaled - 2 * NS < r["ended"] < signaled}
     cut = [
         request
-        for request in _accepted(broken, observed["requests"])
+        for request in _accepted_requests(broken, observed["requests"])
         if request["ended"] >= signaled
         and (request["journey"], request["status"]) not in failed_before
         and (request["ended"] < signaled + AT_ONCE or request["ended"] - request["sent"] < usual + PROLONGED)
@@ -81,7 +83,7 @@ def _rollout(run: Recording, id: str, observed: Json) -> Json:
     """
     fault = next(fault for fault in run.faults if fault.id == id)
     start, end = observed["signaled"], run.end if fault.healed_at is None else run.ns(fault.healed_at)
-    passes = recorded.measured(run.passes)
+    passes = recorded.measured_passes(run.passes)
     passes = passes[(passes["scheduled"] + passes["latency"] >= start) & (passes["scheduled"] < end)]
     broken: list[BrokenRequest] = list(LineTail(run.directory / recorded.BROKEN).read())
     failed_before = {(r["journey"], r["status"]) for r in broken if start - 2 * NS < r["ended"] < start}
@@ -101,7 +103,7 @@ def _rollout(run: Recording, id: str, observed: Json) -> Json:
     }
 
 
-def _accepted(broken: Sequence[BrokenRequest], seen: Sequence[Sequence[int]]) -> list[BrokenRequest]:
+def _accepted_requests(broken: Sequence[BrokenRequest], seen: Sequence[Sequence[int]]) -> list[BrokenRequest]:
     """Returns the requests that the node had read: each began and ended along with one that it was seen to hold."""
     left, found = list(broken), []
     for received, last_seen in seen:

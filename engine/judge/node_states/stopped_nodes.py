@@ -16,8 +16,11 @@ from engine.target import WORKER
 
 
 def services(run: Recording, exits: Sequence[Json]) -> list[Stopped]:
-    """Leaves out a service that only fails because one that it depends on is down. Crashes come first."""
-    down = _down(run)
+    """Returns the services with nodes that are down at the end without having had a fault, crashes first.
+
+    It leaves out a service that only fails because one that it depends on is down.
+    """
+    down = _lanes_down_at_end(run)
     every = (run.target, *run.watched)
     all_down = {lane.service for lane in down}
     in_front = {name for service in all_down for name in dependents(service, every)}
@@ -30,11 +33,11 @@ def services(run: Recording, exits: Sequence[Json]) -> list[Stopped]:
         own = [n for n in down if n.service == service.name and (n.probe, n.node_name) not in hit]
         crashed = [lane for lane in own if _has_crashed(run, lane, exits)]
         if crashed or (own and (service.name not in in_front or any(_is_gone(run, lane) for lane in own))):
-            found.append(_stopped(run, crashed or own, len(service.nodes), crashed=bool(crashed)))
+            found.append(_describe_stopped(run, crashed or own, len(service.nodes), crashed=bool(crashed)))
     return sorted(found, key=lambda stopped: not stopped.crashed)
 
 
-def _down(run: Recording) -> list[Lane]:
+def _lanes_down_at_end(run: Recording) -> list[Lane]:
     before = run.samples[run.samples["scheduled"] + run.samples["latency"] < run.first_injection]
     wanted = [lane for lane in run.lanes if (lane.service, lane.node_name) not in run.unwanted]
     last = np.concatenate([before[:0], *(_last_checks(run, lane) for lane in wanted)])
@@ -42,7 +45,7 @@ def _down(run: Recording) -> list[Lane]:
 
 
 def _last_checks(run: Recording, lane: Lane) -> Samples:
-    """Those of the stable time. At a low rate, that is extended until it has enough of them."""
+    """Returns a lane's checks of the final stable time. At a low rate, it extends that time to get enough."""
     every = run.experiment.steady_state[lane.probe].every
     since = run.end - int(max(run.experiment.recovery.stable, (LAST_FAILED + 0.5) * every) * NS)
     checks = run.samples[(run.samples["probe"] == lane.probe) & (run.samples["node"] == lane.node)]
@@ -56,7 +59,10 @@ def _is_gone(run: Recording, lane: Lane) -> bool:
 
 
 def _has_crashed(run: Recording, lane: Lane, exits: Sequence[Json]) -> bool:
-    """The server may be the child of a program that lives on, such as nodemon: then its port must be closed."""
+    """Returns whether the node exited with an error that no fault caused on purpose, and is still down.
+
+    The server may be the child of a program that lives on, such as nodemon: then its port must be closed.
+    """
     own = (
         end
         for end in exits
@@ -68,7 +74,7 @@ def _has_crashed(run: Recording, lane: Lane, exits: Sequence[Json]) -> bool:
     return any((not end["worker"] and end["back_at"] is None) or _is_gone(run, lane) for end in own)
 
 
-def _stopped(run: Recording, lanes: Sequence[Lane], size: int, *, crashed: bool) -> Stopped:
+def _describe_stopped(run: Recording, lanes: Sequence[Lane], size: int, *, crashed: bool) -> Stopped:
     service, nodes = lanes[0].service, tuple(dict.fromkeys(lane.node_name for lane in lanes))
     names = (service,) if len(nodes) == size else nodes
     has, fails = ("has", "fails its") if len(names) == 1 else ("have", "fail their")

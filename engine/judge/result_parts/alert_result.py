@@ -6,7 +6,7 @@ from engine.alerts import delivery
 from engine.formats import text
 from engine.judge.result import Alert, Result
 
-__all__ = ["caveat", "counts_at", "deciding", "injected_at", "route", "story", "why_not_sent"]
+__all__ = ["caveat", "counts_at", "deciding_alert", "injected_at", "route", "story", "why_not_sent"]
 
 
 def injected_at(result: Result) -> float:
@@ -14,7 +14,7 @@ def injected_at(result: Result) -> float:
 
 
 def why_not_sent(alert: Alert) -> str:
-    """Continues "The alert …". Empty unless it is known that no one was told."""
+    """Returns words that continue "The alert …" if it is known to have reached no one, or else ""."""
     if alert.muted:
         return f"was {alert.muted}"
     if alert.delivery == delivery.WAITING:
@@ -23,14 +23,14 @@ def why_not_sent(alert: Alert) -> str:
 
 
 def counts_at(alert: Alert) -> float | None:
-    """The time that the limit applies to: the last step toward a receiver that could be seen."""
+    """Returns when the alert counts as sent: its last visible step toward a receiver. None if it was not."""
     if why_not_sent(alert) or alert.delivery == delivery.UNCONFIRMED:
         return None
     return alert.delivery_at or alert.fired_at
 
 
-def deciding(alerts: Iterable[Alert], injected: float) -> Alert | None:
-    """The expected alert that counts first, or else the one that came closest to being sent."""
+def deciding_alert(alerts: Iterable[Alert], injected: float) -> Alert | None:
+    """Returns the expected alert that was sent first, or else the one that came closest to being sent."""
     own = [alert for alert in alerts if alert.expected and alert.fired_at > injected]
     return min(own, key=_rank, default=None)
 
@@ -40,7 +40,7 @@ def _rank(alert: Alert) -> tuple[float, bool, bool]:
 
 
 def story(alert: Alert, injected: float) -> str:
-    """`fired after 4.00 s, and was sent after 34.0 s`."""
+    """Returns words such as `fired after 4.00 s, and was sent after 34.0 s`."""
     fired = f"fired after {text.seconds(alert.fired_at - injected)}"
     if why := why_not_sent(alert):
         return f"{fired}, but {why}"
@@ -56,7 +56,7 @@ def caveat(alert: Alert) -> str:
 
 
 def route(alert: Alert) -> str:
-    """`Receiver: pager. Its route has a group_wait of 30 s.`"""
+    """Returns words such as `Receiver: pager. Its route has a group_wait of 30 s.`"""
     noun = "Receivers" if len(alert.receivers) > 1 else "Receiver"
     receivers = f"{noun}: {', '.join(alert.receivers)}." if alert.receivers else ""
     return f"{receivers} {alert.delivery_detail}".strip()

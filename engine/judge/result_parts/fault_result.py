@@ -6,7 +6,7 @@ from math import inf
 from typing import Annotated, Any, Self
 
 from engine.faults import FaultTrait
-from engine.faults import named as named_fault
+from engine.faults import find_fault_class as named_fault
 from engine.formats.json_object import JsonObject
 from engine.judge import _stored_sentences
 

@@ -144,7 +144,7 @@ class EffectResult(JsonObject):
 
     @property
     def certainly_lost(self) -> int | None:
-        """`lost` without those that may still arrive. None if these are all, or nothing was counted."""
+        """Returns the lost writes without those that may still arrive, or None if that is unknown."""
         if self.lost is None or self.still_arriving or (self.stalled and self.stalled == self.lost):
             return None
         return self.lost - self.stalled
@@ -166,7 +166,7 @@ class EffectResult(JsonObject):
 
     @property
     def longest_delay(self) -> float:
-        """`delay`, or else what is certain of it."""
+        """Returns the longest delay of a write in seconds, or its lower bound if it was not measured."""
         return self.delay or self.least_delay or 0.0
 
     @property
@@ -289,7 +289,7 @@ def marks_title(words: Collection[str]) -> str:
 
 
 def wrong_marks(journeys: Iterable[JourneyResult]) -> list[str]:
-    """A line for each lost, duplicated or partial mark, for terminals and build servers."""
+    """Returns a line for each lost, duplicated or partial mark, for terminals and build servers."""
     lines = []
     for journey in journeys:
         for effect in journey.effects:

@@ -11,25 +11,26 @@ from engine.records.verdict import Judgement, Verdict
 STARTS, MOVED_BACK = "starts after power failure", "own directory"
 
 
-def has_failed(result: Result) -> bool:
+def had_power_failure(result: Result) -> bool:
     return any(fault.has(FaultTrait.DROPS_UNSYNCED) for fault in result.faults)
 
 
-def restored(faults: Sequence[Fault]) -> str:
+def restored_nodes(faults: Sequence[Fault]) -> str:
     """Names the nodes that got their files from before the run; empty if none did."""
     nodes = list(dict.fromkeys(node for fault in faults for node in fault.restored))
     return text.join(nodes) if nodes else ""
 
 
-def judged(faults: Sequence[Fault]) -> list[Judgement]:
-    if not (nodes := restored(faults)):
+def judge_starts(faults: Sequence[Fault]) -> list[Judgement]:
+    """Returns a failure if nodes did not start after a power failure, and needed their earlier files."""
+    if not (nodes := restored_nodes(faults)):
         return []
     line = f"{nodes} did not start after the power failure"
     return [Judgement(STARTS, Verdict.VIOLATED, line, "each node starts", "did not start")]
 
 
-def moved_back(events: Sequence[Event]) -> list[Judgement]:
-    """Whether the nodes that ran on copies of their data work in their own directories again."""
+def judge_move_back(events: Sequence[Event]) -> list[Judgement]:
+    """Judges whether the nodes that ran on copies of their data work in their own directories again."""
     notes = [event.data for event in events if event.kind == "note" and "moved_back" in event.data]
     expected = "nodes in their own directories"
     if failed := next((note for note in notes if not note["moved_back"]), None):
@@ -39,7 +40,7 @@ def moved_back(events: Sequence[Event]) -> list[Judgement]:
 
 def explanation(result: Result) -> str:
     """Says over which time the lost writes were acknowledged. Empty unless power failures were the only faults."""
-    if nodes := restored(result.faults):
+    if nodes := restored_nodes(result.faults):
         return f"{nodes} could not start with the files that were on disk, and got those from before the run."
     if not result.faults or not all(fault.has(FaultTrait.DROPS_UNSYNCED) for fault in result.faults):
         return ""

@@ -67,7 +67,7 @@ class Recovery(JsonObject):
 
     @property
     def onset(self) -> float:
-        """The seconds at the start of the recovery time in which checks still succeeded; 0 if the outage began at once."""
+        """Returns how many seconds into the recovery time the outage began, or 0 if it began at once."""
         if self.time_to_recover_from_injected is None or self.recovered_at is None:
             return 0.0
         began = self.recovered_at - self.time_to_recover_from_injected - self.own_wait
@@ -100,7 +100,7 @@ class Recovery(JsonObject):
 
     @property
     def out_of_tolerance(self) -> float:
-        """Seconds in all outages that ended. One may begin before the one before it has ended, with a late answer."""
+        """Returns the seconds in all outages that ended. Where late answers make two overlap, it counts once."""
         total, until = 0.0, float("-inf")
         for outage in self.outages:
             if outage.end is not None and outage.end > until:

@@ -85,7 +85,7 @@ class TracedCall(JsonObject):
         return entry_of(self.journey, self.call, self.number, fault)
 
     def public(self) -> "TracedCall":
-        """Without the answers that users got."""
+        """Returns a copy without the answers that users got."""
         return replace(self, results=tuple(replace(each, request=None) for each in self.results))
 
 

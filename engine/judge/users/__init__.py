@@ -14,12 +14,20 @@ from engine.judge.users.basis import (
     impact_label,
 )
 from engine.judge.users.fault_words import fault_words
-from engine.judge.users.impact import merged, slow_above
+from engine.judge.users.impact import merge_periods, slow_above
 from engine.judge.users.late_work import with_late_work
-from engine.judge.users.limits import AFTER_ROLLBACK, IMPACT, LIMITS, P99, RECOVER, judged, why_unmeasured
+from engine.judge.users.limits import (
+    AFTER_ROLLBACK,
+    IMPACT,
+    LIMITS,
+    P99,
+    RECOVER,
+    judge_user_limits,
+    why_unmeasured,
+)
 from engine.judge.users.live import live_tiles, with_pending_lock
 from engine.judge.users.live_cluster import live_cluster_tiles
-from engine.judge.users.outage_end import back_with, mark_needed_rollbacks, with_outage_end
+from engine.judge.users.outage_end import mark_needed_rollbacks, service_back_with_users, with_outage_end
 from engine.judge.users.recovery_tile import AT_THE_STOP, recovery_note, severity, users_note
 from engine.judge.users.sources import from_events, from_recording
 from engine.judge.users.tile import Tile
@@ -37,8 +45,8 @@ from engine.judge.users.words import (
     kind_of,
     outage_in_words,
     sentences,
+    timeout_phrase,
     victims,
-    waited,
     when,
     when_lost,
     words_of,
@@ -62,7 +70,6 @@ __all__ = [
     "WRONG_DATA",
     "Tile",
     "as_after",
-    "back_with",
     "breaks_one_link",
     "fault_of",
     "fault_words",
@@ -71,25 +78,26 @@ __all__ = [
     "has_no_stale_read",
     "impact_label",
     "is_graceful",
-    "judged",
+    "judge_user_limits",
     "key_figures",
     "kind_of",
     "live_cluster_tiles",
     "live_tiles",
     "mark_needed_rollbacks",
-    "merged",
+    "merge_periods",
     "outage_in_words",
     "recovery_note",
     "request_tiles",
     "sentences",
+    "service_back_with_users",
     "severity",
     "slow_above",
     "tiles",
     "time_of_loss",
+    "timeout_phrase",
     "user_probes",
     "users_note",
     "victims",
-    "waited",
     "watched_summary",
     "when",
     "when_lost",

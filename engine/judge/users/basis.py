@@ -7,7 +7,7 @@ import numpy as np
 from engine.experiment import SteadyState
 from engine.formats import text
 from engine.journeys.health_requests import asks_only_for_health
-from engine.judge.availability.readings import deciding
+from engine.judge.availability.readings import deciding_samples
 from engine.judge.recording import Instrument, Recording
 from engine.judge.result import Users
 from engine.judge.users.impact import DOWN, ERRORS, UNAFFECTED
@@ -29,7 +29,7 @@ LABELS = {
 
 
 def basis_of(run: Recording, impact: str, users: Users) -> str:
-    """Returns "" where the impact means what its name says."""
+    """Returns what the impact rests on, such as only health checks, or "" if it means what its name says."""
     if impact == UNAFFECTED:
         return "" if _has_requests_of_users(run, users) else HEALTH_CHECKS
     if impact not in (ERRORS, DOWN):
@@ -42,10 +42,10 @@ def basis_of(run: Recording, impact: str, users: Users) -> str:
 
 
 def impact_label(impact: str, basis: str = "") -> str:
-    """`Down for users`, `Users waited`."""
+    """Returns a label such as `Down for users` or `Users waited`."""
     if impact == UNAFFECTED and basis != WRONG_DATA:
         return CHECKS_PASSED if basis == HEALTH_CHECKS else "Users unaffected"
-    return LABELS.get(basis) or f"{text.shown(impact)} for users"
+    return LABELS.get(basis) or f"{text.display_word(impact)} for users"
 
 
 def checks_a_process(run: Recording, state: Instrument) -> bool:
@@ -64,13 +64,16 @@ def _has_requests_of_users(run: Recording, users: Users) -> bool:
 
 
 def _users_would_fail(run: Recording, probes: Sequence[str]) -> bool:
-    """A health page may fail while all other pages work. A broken connection hits every page."""
+    """Returns whether the failures of these probes would also hit users.
+
+    A health page may fail while all other pages work. A broken connection hits every page.
+    """
     for i, state in enumerate(run.experiment.steady_state):
         if state.name not in probes or state.kind != "http":
             continue
         if not asks_only_for_health(run.requests.get(state.name, "")):
             return True
-        checks = deciding(run.samples, i, state.joins)
+        checks = deciding_samples(run.samples, i, state.joins)
         broken = checks["scheduled"][checks["status"] == Status.CONNECTION]
         service = run.readings[state.name]
         if np.isin(service.scheduled[~service.good], broken).any():

@@ -7,7 +7,7 @@ from engine.judge.availability.recovery import availability
 from engine.judge.recording import Recording
 from engine.judge.result import Outage, Recovery, Result
 from engine.judge.users.impact import DOWN, ERRORS, SLOWER, UNAFFECTED
-from engine.judge.users.totals import measured
+from engine.judge.users.totals import measure_users
 from engine.judge.users.unused_services import unused_service
 from engine.runtime.clock import NS
 
@@ -15,7 +15,7 @@ WORKLOAD = "workload"
 
 
 def with_clients(run: Recording, checked: Result) -> Result:
-    """`checked` has the users' figures by the health checks. Returns it with those of the clients, if these decide.
+    """Returns `checked` with the users' figures of the workload's clients instead of the checks, if they decide.
 
     The clients of a cluster decide unless the checks saw something worse. Elsewhere, they decide if they did.
     They also decide if no other request uses the target.
@@ -30,8 +30,10 @@ def with_clients(run: Recording, checked: Result) -> Result:
         return checked
     own = {kind: readings(samples) for kind, samples in calls.items()}
     timeouts = {kind: timed_out(samples) for kind, samples in calls.items()}
-    recovery = replace(_recovery(run), availability=availability(run.without_own_waits(own["writes"])))
-    impact, users = measured(run, WORKLOAD, own, [recovery], checked, timeouts)
+    recovery = replace(
+        _recovery_from_write_pauses(run), availability=availability(run.without_own_waits(own["writes"]))
+    )
+    impact, users = measure_users(run, WORKLOAD, own, [recovery], checked, timeouts)
     if not impact:
         return checked
     if impact == UNAFFECTED and recovery.broken:
@@ -51,7 +53,7 @@ def _severity(result: Result) -> tuple[bool, bool, bool]:
     return stays_down, result.impact in (ERRORS, DOWN), recovery.broken
 
 
-def _recovery(run: Recording) -> Recovery:
+def _recovery_from_write_pauses(run: Recording) -> Recovery:
     """Each pause in writes is an outage, and the longest is the recovery time."""
     spacing = run.usual_operations["writes"].spacing / NS
     recovery = Recovery(probe="writes", uncertainty=spacing, time_to_recover_from_healed=0.0)
@@ -83,6 +85,6 @@ def _outage(run: Recording, start: int, end: int, spacing: float) -> Outage:
 
 
 def _after_rollback(run: Recording, start: int, end: int) -> int:
-    """How long the pause went on after all faults before it were rolled back."""
+    """Returns for how many ns the pause went on after all faults before it were rolled back."""
     rolled_back = max(healed or run.end for injected, healed in run.windows if injected < end)
     return max(end - max(start, rolled_back), 0)

@@ -7,14 +7,22 @@ from engine.judge.result import Result
 from engine.judge.result_parts.cluster_result import Cluster
 from engine.judge.users.limits import IMPACT, RECOVER
 from engine.judge.users.outage_end import lasted_as_the_fault
-from engine.judge.users.tile import NOT_MEASURED, UNCERTAIN, Tile, fitted, limit_in_words, limit_of, tone_of
+from engine.judge.users.tile import (
+    NOT_MEASURED,
+    UNCERTAIN,
+    Tile,
+    fit_notes,
+    limit_in_words,
+    limit_of,
+    tone_of,
+)
 from engine.records.verdict import Verdict
 
 WRITES, LEADER, READS = "Writes unavailable", "New leader after", "Reads"
 
 
 def writes(result: Result, cluster: Cluster, last: str) -> Tile:
-    """`last` is the recovery time of the previous run in words, or empty."""
+    """Returns the tile on how long writes stopped. `last` is the previous run's recovery time in words."""
     limit, pause = limit_of(result, RECOVER, PAUSED, "recovers", IMPACT), cluster.pause
     if not result.faults:
         return Tile(WRITES, NOT_MEASURED, "unknown", ["no fault was recorded"])
@@ -30,11 +38,12 @@ def writes(result: Result, cluster: Cluster, last: str) -> Tile:
     cause = "as long as the fault lasted" if lasted_as_the_fault(result) else ""
     if waited := result.user_recovery.own_wait:
         cause = f"includes {text.seconds(waited)} waiting for a restart"
-    notes = fitted(cause, limit_in_words(limit), last and f"last run: {text.uncapitalize(last)}")
+    notes = fit_notes(cause, limit_in_words(limit), last and f"last run: {text.uncapitalize(last)}")
     return Tile(WRITES, took, tone_of(limit, affected=True), notes)
 
 
 def leader(result: Result, cluster: Cluster) -> Tile:
+    """Returns the tile on whether another node became the leader, and how soon."""
     if cluster.leader is None:
         took_writes = f"{len(cluster.write_nodes)} of {len(cluster.nodes)}"
         if not cluster.write_nodes:
@@ -48,12 +57,12 @@ def leader(result: Result, cluster: Cluster) -> Tile:
         tone = "bad" if limit and limit.verdict is Verdict.VIOLATED else "plain"
         late = " after the fault" if slowest.is_late else ""
         repeated = elections if (cluster.elections or 0) > len(replaced) else ""
-        notes = fitted(f"{slowest.from_} → {slowest.to}{late}", repeated, limit_in_words(limit), *setting)
+        notes = fit_notes(f"{slowest.from_} → {slowest.to}{late}", repeated, limit_in_words(limit), *setting)
         return Tile(LEADER, text.seconds(slowest.after), tone, notes)
     if cluster.takeovers:
         lasted = text.seconds(max(takeover.fault_lasted for takeover in cluster.takeovers))
         why = ["no failover manager recognized"] if cluster.failover_timeout == 0 else setting
-        return Tile("New leader", "None", tone_of(limit, affected=True), fitted(f"within {lasted}", *why))
+        return Tile("New leader", "None", tone_of(limit, affected=True), fit_notes(f"within {lasted}", *why))
     if changes := [change for change in result.leader_changes if change.to]:
         return Tile("Leader changes", f"{len(changes):,}", "plain", [f"{cluster.leader} → {changes[-1].to}"])
     note = f"again after {elections}" if cluster.elections else "no other node took over"
@@ -61,7 +70,7 @@ def leader(result: Result, cluster: Cluster) -> Tile:
 
 
 def reads(result: Result, cluster: Cluster) -> Tile:
-    """A workload without reads shows instead whether the replicas agree at the end."""
+    """Returns the tile on whether reads were consistent, or without reads on whether the replicas agree."""
     wrong = [
         check
         for check in result.checks

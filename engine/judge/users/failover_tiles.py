@@ -3,7 +3,7 @@
 from engine.formats import text
 from engine.judge.result import Result
 from engine.judge.result_parts.outage_result import NOTICEABLE, OutageParts
-from engine.judge.users.tile import Tile, fitted
+from engine.judge.users.tile import Tile, fit_notes
 
 
 def failover(result: Result, parts: OutageParts) -> Tile:
@@ -12,15 +12,16 @@ def failover(result: Result, parts: OutageParts) -> Tile:
         return Tile("Failover", took, "plain", ["until all new connections could write"])
     if not parts.failover:
         return Tile(
-            "Failover", "No pause", "plain", fitted(f"{parts.from_} → {parts.to}", "before the outage")
+            "Failover", "No pause", "plain", fit_notes(f"{parts.from_} → {parts.to}", "before the outage")
         )
     injected = next(fault.injected_at for fault in result.faults if fault.id == parts.fault)
     is_later = parts.start - injected >= NOTICEABLE
     since = f"outage began after {text.seconds(parts.start - injected)}" if is_later else ""
-    return Tile("Failover", took, "plain", fitted(f"{parts.from_} → {parts.to}", since))
+    return Tile("Failover", took, "plain", fit_notes(f"{parts.from_} → {parts.to}", since))
 
 
 def delay(parts: OutageParts) -> Tile:
+    """Returns the tile on the longer delay after the failover: that of the routing or the application."""
     routing, application = parts.routing or 0.0, parts.application or 0.0
     if routing > application:
         name, took, note = "Routing delay", routing, "until all new connections could write"

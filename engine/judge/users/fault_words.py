@@ -25,7 +25,7 @@ def fault_words(kind: str, service: str, nodes: Sequence[str], size: int, to: st
     else:
         subject = text.join(nodes) if len(nodes) <= MAX_NAMED else f"{len(nodes)} nodes of {service}"
         verb = "was" if len(nodes) == 1 else "were"
-    wording = faults.named(kind).wording
+    wording = faults.find_fault_class(kind).wording
     if state := wording.of_calls if to else wording.of_nodes:
         when = "when" if wording.is_sudden else "while"
         return FaultWords(f"{subject} {state}", f"{when} {subject} {verb} {state}", subject, verb == "was")

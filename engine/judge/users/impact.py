@@ -10,7 +10,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from engine.experiment.parts import IMPACTS
-from engine.judge.availability.during_faults import Period, during
+from engine.judge.availability.during_faults import Period, readings_during
 from engine.judge.availability.readings import Integers, Readings
 from engine.judge.availability.recovery import outages
 from engine.judge.journey_outcomes.journeys import MIN_SLOWER, SLOWER_BY
@@ -47,7 +47,7 @@ def slow_above(usual: float, margin: float = MIN_SLOWER) -> float:
 
 def experience(before: Readings, readings: Readings, periods: Sequence[Period]) -> Experience | None:
     """Compares the requests in these periods with those `before` the first fault. None without a request."""
-    met = during(readings, periods)
+    met = readings_during(readings, periods)
     if not len(met.good):
         return None
     usual, answered = before.good_answers().latency, met.good_answers().latency
@@ -68,10 +68,10 @@ def experience(before: Readings, readings: Readings, periods: Sequence[Period]) 
 def error_periods(readings: Readings, stable: int) -> list[Period]:
     """Returns the times with errors. Each ends with a good answer after which none failed for `stable`."""
     spans = ((o.start_ns, o.end_ns or int(readings.completed.max())) for o in outages(readings))
-    return merged(list(spans), stable)
+    return merge_periods(list(spans), stable)
 
 
-def merged(periods: Sequence[Period], gap: int = 0) -> list[Period]:
+def merge_periods(periods: Sequence[Period], gap: int = 0) -> list[Period]:
     """Joins the periods that are at most `gap` apart."""
     joined: list[Period] = []
     for start, end in sorted(periods):
@@ -83,18 +83,18 @@ def merged(periods: Sequence[Period], gap: int = 0) -> list[Period]:
 
 
 def _has_errors(before: Readings, met: Readings) -> bool:
-    """After a baseline without failures, one failed request counts."""
+    """Returns whether clearly more requests failed than in the baseline. If none did there, one counts."""
     rate = float((~before.good).mean()) if before.good.any() else 0.0
     expected = rate * len(met.good)
     return int((~met.good).sum()) > expected + DEVIATIONS * math.sqrt(expected * (1 - rate))
 
 
 def _is_down(readings: Readings, periods: Sequence[Period]) -> bool:
-    failed = ~during(readings, periods).good
+    failed = ~readings_during(readings, periods).good
     if failed.sum() < MIN_REQUESTS:
         return False
     return bool(failed.mean() >= DOWN_SHARE) or any(
-        _longest_failure(during(readings, [period])) >= DOWN_FOR for period in periods
+        _longest_failure(readings_during(readings, [period])) >= DOWN_FOR for period in periods
     )
 
 
@@ -118,7 +118,7 @@ def _slowdown(usual: Integers, answered: Integers) -> tuple[float | None, float,
 
 def _slow_periods(readings: Readings, periods: Sequence[Period], limit: float) -> Iterator[Period]:
     for period in periods:
-        scheduled, latency = during(readings, [period]).good_answers()
+        scheduled, latency = readings_during(readings, [period]).good_answers()
         if (slow := latency > limit).any():
             end = int((scheduled + latency)[slow].max())
             yield int(scheduled[slow].min()), _end_of_backlog(readings, end, limit)

@@ -24,7 +24,7 @@ def with_late_work(result: Result) -> Result:
             return replace(result, users=users, impact=UNAFFECTED, impact_basis=WRONG_DATA)
         return replace(result, users=users)
     users = replace(
-        users, recovery=_extended(users.recovery, backlog), faults=users.faults or (backlog.fault,)
+        users, recovery=_extend_by_backlog(users.recovery, backlog), faults=users.faults or (backlog.fault,)
     )
     if result.impact in ("", UNAFFECTED):
         return replace(result, users=users, impact=SLOWER, impact_basis=LATE_WORK)
@@ -33,12 +33,12 @@ def with_late_work(result: Result) -> Result:
 
 def _has_wrong_data(result: Result) -> bool:
     effects = (effect for journey in result.journeys for effect in journey.effects)
-    is_wrong = any(journey_words.described("", effect).fate.is_wrong for effect in effects)
+    is_wrong = any(journey_words.describe_writes("", effect).fate.is_wrong for effect in effects)
     return is_wrong or bool(result.operations and result.operations.lost)
 
 
-def _extended(recovery: Recovery, backlog: Backlog) -> Recovery:
-    """Users have recovered once their requests succeed, and the slowest write has arrived."""
+def _extend_by_backlog(recovery: Recovery, backlog: Backlog) -> Recovery:
+    """Extends the recovery time until the slowest write has arrived. Only then have users recovered."""
     took = recovery.time_to_recover_from_injected
     if recovery.broken and took is None:
         return recovery

@@ -7,7 +7,7 @@ from dataclasses import replace
 from engine.experiment.parts import IMPACTS
 from engine.experiment.tolerance import Comparison
 from engine.formats import text
-from engine.judge.expectations import NOT_RECOVERED, out_of_bound, timed
+from engine.judge.expectations import NOT_RECOVERED, judge_duration, out_of_bound
 from engine.judge.recording import Recording
 from engine.judge.result import Fault, Result, Users
 from engine.judge.users.basis import PROCESS_CHECKS, UNUSED
@@ -26,8 +26,11 @@ IMPACT, P99, RECOVER, AFTER_ROLLBACK = LIMITS = (
 ALLOWED = dict(zip(IMPACTS, ("unaffected", "no errors", "not down", "any"), strict=True))
 
 
-def judged(run: Recording, result: Result, unchecked: bool) -> list[Judgement]:
-    """`unchecked` says that many of the users' checks were not made, so that a recovery may only seem late."""
+def judge_user_limits(run: Recording, result: Result, unchecked: bool) -> list[Judgement]:
+    """Judges the limits on the users' impact, latency and recovery time.
+
+    `unchecked` says that many of the users' checks were not made, so that a recovery may only seem late.
+    """
     experiment, expect = run.experiment, run.experiment.expect
     stated = {
         IMPACT: expect.impact and ALLOWED[expect.impact],
@@ -39,7 +42,10 @@ def judged(run: Recording, result: Result, unchecked: bool) -> list[Judgement]:
         stated[IMPACT] = "no errors or timeouts"
     is_recovery_measured = False
     if result.impact and result.users:
-        found = {judgement.name: judgement for judgement in _measured(run, result, result.users, unchecked)}
+        found = {
+            judgement.name: judgement
+            for judgement in _judge_measured_limits(run, result, result.users, unchecked)
+        }
         why, is_recovery_measured = "it could not be measured", RECOVER in found
     elif why := why_unmeasured(run, result):
         line = f"Impact on users not measured: {why}"
@@ -66,7 +72,9 @@ def why_unmeasured(run: Recording, result: Result) -> str:
     )
 
 
-def _measured(run: Recording, result: Result, users: Users, unchecked: bool) -> Iterator[Judgement]:
+def _judge_measured_limits(
+    run: Recording, result: Result, users: Users, unchecked: bool
+) -> Iterator[Judgement]:
     expect, recovery = run.experiment.expect, users.recovery
     if expect.impact:
         verdict = (
@@ -74,7 +82,7 @@ def _measured(run: Recording, result: Result, users: Users, unchecked: bool) -> 
         )
         yield Judgement(IMPACT, verdict, what_users_met(result, users), measured=result.impact)
     if expect.users_p99:
-        yield _latency(expect.users_p99, users)
+        yield _judge_latency(expect.users_p99, users)
     if unchecked or any(fault.ended_by_restart for fault in result.faults):
         return
     rto = run.experiment.limits.rto or (math.inf if run.experiment.tests_rto else None)
@@ -106,11 +114,11 @@ def _measured(run: Recording, result: Result, users: Users, unchecked: bool) -> 
 def _judge_time(name: str, what: str, took: float, limit: float, uncertainty: float) -> Judgement:
     if limit == math.inf:
         return Judgement(name, Verdict.HELD, f"{what} {text.seconds(took)}", measured=text.seconds(took))
-    return timed(name, what, took, limit, uncertainty)
+    return judge_duration(name, what, took, limit, uncertainty)
 
 
 def _unless_by_rollback(run: Recording, result: Result, in_time: Judgement) -> Judgement:
-    """A fault that stays until users have recovered must not need its rollback."""
+    """Overrules `in_time` if a fault that was to stay until users had recovered needed its rollback."""
     needed = [fault for fault in result.faults if fault.needed_rollback and awaits_recovery(run, fault)]
     if not needed:
         return in_time
@@ -131,8 +139,8 @@ def why_too_short(fault: Fault, rto: float) -> str:
     return f"RTO not tested: the fault was limited to {lasted}, and users may need up to {limit}"
 
 
-def _latency(bound: Comparison, users: Users) -> Judgement:
-    """Timeouts and a few requests give no percentile, and can still show that the limit was exceeded."""
+def _judge_latency(bound: Comparison, users: Users) -> Judgement:
+    """Judges the users' p99. Timeouts or a few requests give no percentile, but can still exceed the limit."""
     if (wait := users.p99_wait) is None:
         return Judgement(P99, Verdict.VIOLATED, "No request succeeded during the fault", measured="no answer")
     verdict, took = Verdict.HELD if bound.holds(wait) else Verdict.VIOLATED, text.seconds(wait)

@@ -22,9 +22,13 @@ PENDING, LATER = "–", "known when the run ends"
 
 
 def live_tiles(summary: Json, faults: Sequence[Fault], intervals: Iterable[Interval]) -> dict[str, Tile]:
-    """`summary` is the first event of the run, or empty before it."""
+    """Returns the tiles of an active run. `summary` is its first event, or empty before that."""
     source, probes = user_probes(summary)
-    met = (interval["probes"] for interval in intervals if any(_meets(interval, fault) for fault in faults))
+    met = (
+        interval["probes"]
+        for interval in intervals
+        if any(_overlaps_fault(interval, fault) for fault in faults)
+    )
     checks = [by_probe[name] for by_probe in met for name in probes if name in by_probe]
     total = sum(own["total"] for own in checks)
     failed = sum(own["total"] - own["good"] for own in checks if "failed_after" in own)
@@ -49,7 +53,7 @@ def live_tiles(summary: Json, faults: Sequence[Fault], intervals: Iterable[Inter
     return tiles
 
 
-def _meets(interval: Interval, fault: Fault) -> bool:
+def _overlaps_fault(interval: Interval, fault: Fault) -> bool:
     is_over = fault.healed_at is not None and fault.healed_at <= interval["t"]
     return fault.injected_at < interval["t"] + interval["width"] and not is_over
 

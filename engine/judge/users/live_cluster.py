@@ -17,20 +17,20 @@ from engine.records.events import Interval
 def live_cluster_tiles(
     so_far: Result, intervals: Sequence[Interval], *, has_violation: bool
 ) -> dict[str, Tile]:
-    """`so_far` is from `result_so_far`."""
+    """Returns the tiles of an active run on a cluster. `so_far` is from `result_so_far`."""
     operations = [ops for interval in intervals if (ops := interval.get("ops"))]
     writes = sum(ops["writes"]["ok"] for ops in operations if "writes" in ops)
     reads = sum(ops["ok"] for ops in operations) - writes
     now = intervals[-1]["t"] + intervals[-1]["width"] if intervals else 0.0
     return {
         "lost": Tile(LOST, PENDING, "unknown", [f"{writes:,} acknowledged, checked at the end"]),
-        "writes": _writes(so_far.timeline.writes if so_far.timeline else ()),
-        "leader": _leader(so_far, now),
-        "reads": _reads(reads, has_violation),
+        "writes": _writes_tile(so_far.timeline.writes if so_far.timeline else ()),
+        "leader": _leader_tile(so_far, now),
+        "reads": _reads_tile(reads, has_violation),
     }
 
 
-def _writes(periods: Sequence[Period]) -> Tile:
+def _writes_tile(periods: Sequence[Period]) -> Tile:
     if not periods:
         return Tile(WRITES, PENDING, "unknown", ["no data yet"])
     if periods[-1].state == "stopped":
@@ -40,7 +40,7 @@ def _writes(periods: Sequence[Period]) -> Tile:
     return Tile(WRITES, "No pause", "ok", ["so far"])
 
 
-def _leader(so_far: Result, now: float) -> Tile:
+def _leader_tile(so_far: Result, now: float) -> Tile:
     if not any(view.sees for view in so_far.leadership):
         return Tile("Leader", PENDING, "unknown", ["no single leader was found" if now else "no data yet"])
     if split := next((period for period in two_leaders(so_far, now) if period.end >= now), None):
@@ -59,7 +59,7 @@ def _leader(so_far: Result, now: float) -> Tile:
     return Tile("Leader", current[0], "plain", ["at the moment"])
 
 
-def _reads(answered: int, has_violation: bool) -> Tile:
+def _reads_tile(answered: int, has_violation: bool) -> Tile:
     if has_violation:
         return Tile(READS, "Inconsistent", "bad", ["see the Data tab"])
     if not answered:

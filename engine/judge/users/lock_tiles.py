@@ -19,7 +19,7 @@ def holders(result: Result, locks: Locks) -> Tile:
 
 
 def work(result: Result, locks: Locks) -> Tile:
-    """What became of the updates in the stall test, and otherwise how often the lock was taken."""
+    """Returns the tile on lost updates in the stall test, and otherwise on how often the lock was taken."""
     if not locks.updates:
         notes = [f"{locks.overlaps:,} with a second holder"] if locks.overlaps else []
         return Tile(TAKEN, text.count(locks.taken, "time"), "plain", notes)
@@ -34,7 +34,7 @@ def work(result: Result, locks: Locks) -> Tile:
 
 
 def worst(result: Result, locks: Locks) -> Tile:
-    """For a report that has room for only one of the two."""
+    """Returns the more telling of the lock's two tiles, for a report that has room for only one."""
     return work(result, locks) if locks.updates and not locks.overlaps else holders(result, locks)
 
 

@@ -91,7 +91,7 @@ def lasted_as_the_fault(result: Result) -> bool:
     return max(began_after, result.service_recovery_time or 0.0) < _precision(result)
 
 
-def back_with(result: Result) -> str:
+def service_back_with_users(result: Result) -> str:
     """Returns the service that chaosboard started again, if users recovered as soon as it answered."""
     back = result.users and result.users.recovery.recovered_at
     if result.outage_ended_by != START or not back:
@@ -107,6 +107,7 @@ def _precision(result: Result) -> float:
 
 
 def _start_in_words(run: Recording, result: Result, fault: Fault, started: float) -> str:
+    """Returns sentences on when chaosboard started the nodes again, and when they and users recovered."""
     _, _, name, is_singular = words_of(run, fault)
     it, they = ("it", "it") if is_singular else ("them", "they")
     after = text.seconds(started - fault.injected_at)

@@ -9,17 +9,17 @@ from engine.judge.result import Recovery, Result, Users
 from engine.judge.result_parts.recovery_result import ENDS_WITH_BACKLOG
 from engine.judge.users.basis import HEALTH_CHECKS, PROCESS_CHECKS, UNUSED
 from engine.judge.users.limits import AFTER_ROLLBACK, RECOVER
-from engine.judge.users.outage_end import ROLLBACK, SAME_MOMENT, back_with, lasted_as_the_fault
+from engine.judge.users.outage_end import ROLLBACK, SAME_MOMENT, lasted_as_the_fault, service_back_with_users
 from engine.judge.users.tile import (
     NO_USE,
     UNCERTAIN,
     Tile,
-    fitted,
+    fit_notes,
     limit_in_words,
     limit_of,
     not_measured,
-    of_users,
     tone_of,
+    users_limit_name,
     why_missing,
 )
 
@@ -35,24 +35,24 @@ def recovery_tile(result: Result, last: str) -> Tile:
     if result.impact_basis == UNUSED and not recovery.broken:
         return not_measured(RECOVERY, NO_USE)
     if recovery.is_cut_short:
-        return not_measured(RECOVERY, f"the run was {result.ending} first", *_slowest_node(result))
+        return not_measured(RECOVERY, f"the run was {result.ending} first", *_slowest_node_note(result))
     if not recovery.broken and any(f.untested and f.has(FaultTrait.FAILS_OVER) for f in result.faults):
         return not_measured(RECOVERY, "no failover was seen")
     for_users = (RECOVER, AFTER_ROLLBACK) if result.users else ()
-    limit = limit_of(result, *for_users, of_users(result, "recovers"))
+    limit = limit_of(result, *for_users, users_limit_name(result, "recovers"))
     tone, bound = tone_of(limit, affected=recovery.broken or bool(recovery.work)), limit_in_words(limit)
     if limit and limit.name == AFTER_ROLLBACK:
         bound = f"{bound} after the fault ends" if recovery.broken else ""
     if recovery.in_doubt and not recovery.at_least:
         return Tile(RECOVERY, recovery.in_words, "unknown", [UNCERTAIN])
-    notes = fitted(_meaning(result), bound, last and f"last run: {text.uncapitalize(last)}")
+    notes = fit_notes(_explain_recovery_time(result), bound, last and f"last run: {text.uncapitalize(last)}")
     if tone == "bad" and bound and limit and limit.name != AFTER_ROLLBACK and bound not in notes[0]:
         notes[:2] = [" · ".join(notes[:2])]  # a missed limit stays in sight
     return Tile(
         RECOVERY,
         recovery.in_words,
         tone,
-        [*(notes or ["from the start of the fault"]), *_slowest_node(result)],
+        [*(notes or ["from the start of the fault"]), *_slowest_node_note(result)],
     )
 
 
@@ -61,7 +61,7 @@ def severity(recovery: Recovery) -> tuple[bool, float]:
 
 
 def recovery_note(recovery: Recovery, state: str = "down") -> str:
-    """`down 11.0 s`. Unlike a recovery time, this includes chaosboard's own wait, as the timeline does."""
+    """Returns a note such as `down 11.0 s`. Like the timeline, it includes chaosboard's own wait."""
     took, total = recovery.time_to_recover_from_injected, recovery.out_of_tolerance
     if recovery.is_cut_short:
         return f"{state} {AT_THE_STOP}"
@@ -84,8 +84,8 @@ def users_note(users: Users, state: str) -> str:
     return f"{state} {text.seconds(users.errors_lasted)}"
 
 
-def _meaning(result: Result) -> str:
-    """What a reader must know to understand the figure, or to square it with the headline."""
+def _explain_recovery_time(result: Result) -> str:
+    """Returns the note that a reader needs to understand the figure, or to square it with the headline."""
     recovery = result.user_recovery
     if result.impact_basis == PROCESS_CHECKS:
         return f"of {recovery.service or result.target}, not of users"
@@ -106,11 +106,11 @@ def _meaning(result: Result) -> str:
             return "but see the data check"
         return "for health checks" if result.impact_basis == HEALTH_CHECKS else "for users"
     took = recovery.time_to_recover_from_injected
-    return "by the end of the run" if took is None else _of_outage(result, took)
+    return "by the end of the run" if took is None else _explain_outage_length(result, took)
 
 
-def _of_outage(result: Result, took: float) -> str:
-    recovery, service = result.user_recovery, back_with(result)
+def _explain_outage_length(result: Result, took: float) -> str:
+    recovery, service = result.user_recovery, service_back_with_users(result)
     failures = result.users.failures_lasted if result.users else 0.0
     if len(recovery.outages) > 1 and failures > took + recovery.own_wait + SAME_MOMENT:
         return "longest of several outages"
@@ -138,7 +138,7 @@ def _has_lost_writes(result: Result) -> bool:
     return any(writes and writes.lost for writes in (result.operations, journey_words.worst(result.journeys)))
 
 
-def _slowest_node(result: Result) -> list[str]:
+def _slowest_node_note(result: Result) -> list[str]:
     if result.outage_parts and not result.outage_parts.to:
         return []  # the only node is the address of a managed store, whose outage is the failover
     hit = {(fault.service, node) for fault in result.faults for node in fault.nodes if node}

@@ -13,7 +13,7 @@ from engine.judge.result import Recovery, Result
 from engine.judge.users.audience import user_probes, watched_summary
 from engine.judge.users.basis import PROCESS_CHECKS, UNUSED, basis_of, checks_a_process
 from engine.judge.users.clients import with_clients
-from engine.judge.users.totals import measured
+from engine.judge.users.totals import measure_users
 from engine.judge.users.unused_services import request_of, unused_service
 from engine.judge.users.words import first_part, is_graceful, words_of
 from engine.runtime.clock import NS
@@ -23,7 +23,7 @@ def from_recording(run: Recording, result: Result) -> Result:
     """Returns the result with `impact`, `users`, `nodes`, and the summary of each fault."""
     source, names = user_probes(_summary(run))
     result = replace(result, nodes=tuple(probe_recovery.of_nodes(run, result.faults)))
-    readings = {name: run.readings[name] for name in _of_requests(run, names)}
+    readings = {name: run.readings[name] for name in _without_process_checks(run, names)}
     result = _with_users(run, result, source, readings, {name: _timeouts(run, name) for name in readings})
     result = with_clients(run, result)
     if unused_service(run, result):
@@ -34,20 +34,23 @@ def from_recording(run: Recording, result: Result) -> Result:
 
 
 def from_events(run: Recording, result: Result) -> Result:
-    """The same without `nodes`, for a run whose files are gone."""
+    """Returns the result with `impact` and `users` estimated from events, for a run whose files are gone."""
     source, names = user_probes(run.summary)
     intervals = [event.data for event in run.events if event.kind == "interval"]
-    readings = {name: _estimated(run, intervals, name) for name in _of_requests(run, names)}
+    readings = {
+        name: _estimate_readings(run, intervals, name) for name in _without_process_checks(run, names)
+    }
     result = _with_users(run, result, source, readings, dict.fromkeys(readings, np.zeros(0, np.int64)))
     return replace(result, users=result.users and replace(result.users, estimated=True))
 
 
-def _of_requests(run: Recording, probes: Sequence[str]) -> list[str]:
+def _without_process_checks(run: Recording, probes: Sequence[str]) -> list[str]:
     of_processes = {state.name for state in run.instruments if checks_a_process(run, state)}
     return [name for name in probes if name not in of_processes]
 
 
 def _timeouts(run: Recording, probe: str) -> Integers:
+    """Returns when the checks or passes that timed out were due."""
     for i, state in enumerate(run.experiment.steady_state):
         if state.name == probe:
             return timed_out(run.samples, i, state.joins, state.timeout)
@@ -79,12 +82,12 @@ def _with_users(
         recoveries = [_from_onset(own) for own in recoveries]
     if not recoveries or not result.started or not any(len(own.good) for own in readings.values()):
         return replace(result, faults=faults)
-    impact, users = measured(run, source, readings, recoveries, result, timeouts)
+    impact, users = measure_users(run, source, readings, recoveries, result, timeouts)
     return replace(result, faults=faults, impact=impact, users=users)
 
 
 def _with_end(run: Recording, recovery: Recovery) -> Recovery:
-    """Earlier releases did not store `recovered_at`. With one fault, it follows from the recovery time."""
+    """Fills in `recovered_at`, which earlier releases did not store. That needs a run with one fault."""
     took = recovery.time_to_recover_from_injected
     if recovery.recovered_at is not None or took is None or len(run.faults) != 1:
         return recovery
@@ -114,7 +117,7 @@ def _summary(run: Recording) -> Json:
     return {"target": run.target.name, "probes": list(map(probe, run.instruments)), "watched": watched}
 
 
-def _estimated(run: Recording, intervals: Sequence[Json], probe: str) -> Readings:
+def _estimate_readings(run: Recording, intervals: Sequence[Json], probe: str) -> Readings:
     """Spreads the checks of each interval evenly over it. Good ones get its median latency, and one its highest.
 
     An interval counts answers above the latency limit of the steady state as bad. Here they are slow, not failed.

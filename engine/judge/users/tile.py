@@ -25,7 +25,7 @@ class Tile(NamedTuple):
         return f"{self.name}: {self.value}" + (f" ({'; '.join(self.notes)})" if self.notes else "")
 
 
-def fitted(*parts: str) -> list[str]:
+def fit_notes(*parts: str) -> list[str]:
     """Returns notes whose first line has as many of the leading parts as fit."""
     notes = list(filter(None, parts))
     while len(notes) > 1 and len(line := " · ".join(notes[:2])) <= LINE_LENGTH:
@@ -41,15 +41,15 @@ def why_missing(result: Result) -> str:
     return "the run ended too early" if result.started else "the run did not start"
 
 
-def of_users(result: Result, name: str) -> str:
-    """The name of a limit of the journey or service that stands for users."""
+def users_limit_name(result: Result, name: str) -> str:
+    """Returns the full name of a limit of the journey or service that stands for users."""
     recovery = result.user_recovery
     subject = recovery.probe if recovery.journey else recovery.service
     return f"{subject}: {name}" if subject else name
 
 
 def limit_of(result: Result, *names: str) -> Judgement | None:
-    """A missed one, or else the first."""
+    """Returns the judgement of a missed limit with one of these names, or else of the first, or None."""
     found = [judgement for name in names for judgement in result.expectations if judgement.name == name]
     return min(found, key=lambda judgement: judgement.verdict is not Verdict.VIOLATED, default=None)
 

@@ -14,15 +14,15 @@ from engine.judge.users.tile import (
     NOT_MEASURED,
     UNCERTAIN,
     Tile,
-    fitted,
+    fit_notes,
     limit_in_words,
     limit_of,
     not_measured,
-    of_users,
     tone_of,
+    users_limit_name,
     why_missing,
 )
-from engine.judge.users.words import waited
+from engine.judge.users.words import timeout_phrase
 from engine.records.verdict import Verdict
 
 FAILED, LATENCY, LOST = "Failed requests", "Latency, p99", "Lost writes"
@@ -31,7 +31,7 @@ ABOVE_P99 = 0.01  # share of requests
 
 
 def tiles(result: Result, last_recovery: str = "") -> dict[str, Tile]:
-    """`last_recovery` is the recovery time of the previous run in words, or empty."""
+    """Returns the four key figures of a run. `last_recovery` is the previous run's recovery time in words."""
     if parts := result.users_outage_parts:
         usual = request_tiles(result, last_recovery)
         users = result.users
@@ -43,7 +43,7 @@ def tiles(result: Result, last_recovery: str = "") -> dict[str, Tile]:
         return request_tiles(result, last_recovery)
     locks = result.locks
     return {
-        "lost": lock_tiles.holders(result, locks) if locks else _lost(result),
+        "lost": lock_tiles.holders(result, locks) if locks else _lost_writes_tile(result),
         "writes": cluster_tiles.writes(result, result.cluster, last_recovery),
         "leader": cluster_tiles.leader(result, result.cluster),
         "reads": lock_tiles.work(result, locks) if locks else cluster_tiles.reads(result, result.cluster),
@@ -53,7 +53,7 @@ def tiles(result: Result, last_recovery: str = "") -> dict[str, Tile]:
 def request_tiles(result: Result, last_recovery: str = "") -> dict[str, Tile]:
     """The tiles about requests, which every run has."""
     if (users := result.users) and users.requests and result.impact_basis != UNUSED:
-        failed, latency = _failed(result, users), _latency(result, users)
+        failed, latency = _failed_requests_tile(result, users), _latency_tile(result, users)
         if result.doubt and not result.impact:
             failed, latency = _in_doubt(failed), _in_doubt(latency)
     else:
@@ -62,7 +62,7 @@ def request_tiles(result: Result, last_recovery: str = "") -> dict[str, Tile]:
         "recovery": recovery_tile(result, last_recovery),
         "failed": failed,
         "latency": latency,
-        "lost": lock_tiles.worst(result, result.locks) if result.locks else _lost(result),
+        "lost": lock_tiles.worst(result, result.locks) if result.locks else _lost_writes_tile(result),
     }
 
 
@@ -82,7 +82,7 @@ def key_figures(result: Result) -> list[str]:
     if result.faults or result.is_about_cluster:
         lines += [str(tile) for tile in tiles(result).values() if tile.value != NOT_MEASURED]
     injected = alert_result.injected_at(result)
-    if (alerting := result.alerting) and (alert := alert_result.deciding(alerting.alerts, injected)):
+    if (alerting := result.alerting) and (alert := alert_result.deciding_alert(alerting.alerts, injected)):
         resolved = alerting.resolved_after and f", resolved after {text.seconds(alerting.resolved_after)}"
         lines.append(
             f"Alert: {alert_result.story(alert, injected)}{alert_result.caveat(alert)}{resolved or ''}"
@@ -96,10 +96,10 @@ def has_no_stale_read(result: Result) -> bool:
 
 
 def failed_requests(users: Users, tone: str) -> Tile:
-    """A request that timed out counts as failed, although it got no error. `tone` applies if any request failed."""
+    """Returns the tile on failed requests, which include timeouts. `tone` applies if any failed."""
     notes = [f"{users.failed:,} of {users.requests:,} {REQUESTS.get(users.source, 'health checks')}"]
     if users.timed_out and not users.errors:
-        notes = [f"{notes[0]} {waited(users)}", "none got an error"]
+        notes = [f"{notes[0]} {timeout_phrase(users)}", "none got an error"]
     elif users.timed_out:
         notes[0] += f", {users.timed_out:,} by timeout"
     return Tile(FAILED, text.share(users.failed / users.requests), tone if users.failed else "ok", notes)
@@ -125,15 +125,17 @@ def _why_no_requests(result: Result) -> str:
     return "no request met the fault: make it longer" if result.faults else "no fault was recorded"
 
 
-def _failed(result: Result, users: Users) -> Tile:
-    own = (of_users(result, name) for name in ("recovers", "availability", "availability during faults"))
+def _failed_requests_tile(result: Result, users: Users) -> Tile:
+    own = (
+        users_limit_name(result, name) for name in ("recovers", "availability", "availability during faults")
+    )
     return failed_requests(users, tone_of(limit_of(result, IMPACT, RECOVER, *own), affected=True))
 
 
-def _latency(result: Result, users: Users) -> Tile:
+def _latency_tile(result: Result, users: Users) -> Tile:
     limit = limit_of(result, P99)
     usual = "" if users.usual_p99 is None else f"usually {text.seconds(users.usual_p99)}"
-    notes = fitted(usual, limit_in_words(limit))
+    notes = fit_notes(usual, limit_in_words(limit))
     if result.impact == "slower" and users.slowdown and (median := users.usual_p50):  # the headline's factor
         which = "the median" if users.slow_share >= 0.5 else "slow requests"
         notes.append(f"{which} rose from {text.seconds(median)} to {text.seconds(users.slowdown * median)}")
@@ -147,14 +149,14 @@ def _latency(result: Result, users: Users) -> Tile:
     if (why := too_few_succeeded(users)) or users.p99 is None:
         return not_measured(LATENCY, why or "too few slow requests succeeded", *notes)
     if (users.failed and users.p99_wait) or not notes:
-        notes = fitted("of successful requests", *notes)
+        notes = fit_notes("of successful requests", *notes)
     is_slow = users.usual_p99 is not None and users.p99 > slow_above(users.usual_p99)
     is_affected = (is_slow and result.impact != UNAFFECTED) or users.slowdown is not None
     return Tile(LATENCY, text.seconds(users.p99), tone_of(limit, affected=is_affected), notes)
 
 
-def _lost(result: Result) -> Tile:
-    """Adds the time of the loss, and the RPO that it was compared with."""
+def _lost_writes_tile(result: Result) -> Tile:
+    """Returns the tile on lost writes, with the time of the loss and the RPO that it was compared with."""
     tile, rpo = _lost_count(result), result.limits and result.limits.rpo
     if not result.lost_for:
         return tile
@@ -164,7 +166,7 @@ def _lost(result: Result) -> Tile:
 
 
 def _lost_count(result: Result) -> Tile:
-    """Of the journey with the worst fate. The workload's test data leads only where no other loss is known."""
+    """Returns the tile on the worst journey's lost writes, or the workload's if no journey lost any."""
     writes, operations = journey_words.worst(result.journeys), result.operations
     lost, total = (operations.lost, operations.acknowledged or 0) if operations else (None, 0)
     stale = ["no stale reads"] if has_no_stale_read(result) and not result.is_about_cluster else []

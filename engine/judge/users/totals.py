@@ -7,19 +7,19 @@ import numpy as np
 
 from engine.experiment import SteadyState
 from engine.experiment.parts import IMPACTS
-from engine.judge.availability.during_faults import Period, during, period_of, restarts_node, steps
+from engine.judge.availability.during_faults import Period, period_of, readings_during, restarts_node, steps
 from engine.judge.availability.probe_recovery import slowest
 from engine.judge.availability.readings import Integers, Readings
 from engine.judge.recording import Instrument, Recording
 from engine.judge.result import Fault, Recovery, Result, Users
-from engine.judge.users.impact import DOWN, ERRORS, UNAFFECTED, error_periods, experience, merged
+from engine.judge.users.impact import DOWN, ERRORS, UNAFFECTED, error_periods, experience, merge_periods
 from engine.runtime.clock import NS
 
 SAME = 0.1  # share by which the two times may differ, since the first good answers after an outage are slow
 MAX_APART = 0.5  # seconds, likewise
 
 
-def measured(
+def measure_users(
     run: Recording,
     source: str,
     readings: Mapping[str, Readings],
@@ -51,10 +51,10 @@ def measured(
                 spans = _errors_in(raw, of_step, stable) if met.impact in (ERRORS, DOWN) else []
                 with_failures += spans
                 with_errors += _without_waits(raw, timeouts[name], spans, stable)
-        counted = during(own, list(periods.values()))
+        counted = readings_during(own, list(periods.values()))
         requests, failed = requests + len(counted.good), failed + int((~counted.good).sum())
         unanswered[name] = int(np.isin(counted.scheduled, timeouts[name]).sum())
-    failures = merged(with_failures)
+    failures = merge_periods(with_failures)
     own_wait = sum(run.own_wait_in(start, end, readings[recovery.probe]) for start, end in failures)
     users = Users(
         source,
@@ -62,21 +62,21 @@ def measured(
         replace(recovery, time_to_recover_from_healed=longest),
         requests,
         failed,
-        _length(failures, recovery, own_wait),
+        _total_seconds(failures, recovery, own_wait),
         samples=len(run.without_own_waits(readings[recovery.probe]).good),
         timed_out=sum(unanswered.values()),
         timeout=min(
             (_timeout(state) for state in run.instruments if unanswered.get(state.name)), default=None
         ),
-        errors_lasted=_length(merged(with_errors), recovery),
-        failures_lasted=_length(failures, recovery),
+        errors_lasted=_total_seconds(merge_periods(with_errors), recovery),
+        failures_lasted=_total_seconds(failures, recovery),
     )
     if not found:
         return "", users
     found.sort(key=lambda pair: (IMPACTS.index(pair[0].impact), pair[0].slowdown or 0.0), reverse=True)
     worst, latency = found[0][0], max((met for met, _ in found), key=lambda met: met.p99_wait or 0.0)
     alike = (ERRORS, DOWN) if with_failures else {worst.impact} - {UNAFFECTED}
-    slow = merged([period for met, _ in found for period in met.slow])
+    slow = merge_periods([period for met, _ in found for period in met.slow])
     return worst.impact, replace(
         users,
         p99=latency.p99,
@@ -94,8 +94,11 @@ def _timeout(state: Instrument) -> float:
     return state.timeout if isinstance(state, SteadyState) else state.journey.timeout
 
 
-def _length(periods: Sequence[Period], recovery: Recovery, without: int = 0) -> float:
-    """Errors from the injection until the recovery last as long as the recovery time: one fact gets one figure."""
+def _total_seconds(periods: Sequence[Period], recovery: Recovery, without: int = 0) -> float:
+    """Returns the seconds in the periods, or the recovery time if they are one period of about that length.
+
+    That way, one fact gets one figure.
+    """
     total = (sum(end - start for start, end in periods) - without) / NS
     if (took := recovery.time_to_recover_from_injected) and len(periods) == 1:
         tolerance = min(max(2 * (recovery.uncertainty or 0), SAME * took), MAX_APART)
@@ -110,7 +113,7 @@ def _without_waits(
     """Returns the parts of `spans` with errors. Each error lasts until it arrives, or until the next request."""
     is_error = ~readings.good & ~np.isin(readings.scheduled, timeouts)
     ends = np.maximum(readings.completed, np.append(readings.scheduled[1:], 0))
-    errors = merged(
+    errors = merge_periods(
         list(zip(readings.scheduled[is_error].tolist(), ends[is_error].tolist(), strict=True)), stable
     )
     overlaps = ((max(start, since), min(end, until)) for start, end in errors for since, until in spans)
@@ -118,7 +121,7 @@ def _without_waits(
 
 
 def _after_rollback(run: Recording, recovery: Recovery) -> float | None:
-    """Also counts the wait for the first good answer, where each request since the rollback succeeded late."""
+    """Returns the seconds from the rollback to the recovery, even if requests since then only succeeded late."""
     took, back = recovery.time_to_recover_from_healed, recovery.recovered_at
     if took != 0 or back is None:
         return took
@@ -156,5 +159,5 @@ def _errors_in(readings: Readings, periods: Sequence[Period], stable: int) -> li
     return [
         (max(since, start), min(until, end))
         for start, end in periods
-        for since, until in error_periods(during(readings, [(start, end)]), stable)
+        for since, until in error_periods(readings_during(readings, [(start, end)]), stable)
     ]

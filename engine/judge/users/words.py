@@ -50,7 +50,7 @@ def _step_of(run: Recording, fault: Fault) -> Step | None:
 
 
 def victims(run: Recording, fault: Fault) -> tuple[str, ...]:
-    """The nodes of a fault. A partition lists both of its sides, and only the side without a majority counts."""
+    """Returns the nodes that a fault hit. Of a partition, only the side without a majority counts."""
     links, names = run.blocked_links(fault), [node.name for node in run.target.nodes]
     if fault.service or not links:
         return fault.nodes
@@ -106,14 +106,14 @@ def words_of(run: Recording, fault: Fault) -> FaultWords:
 
 
 def when(run: Recording, ids: Collection[str] = ()) -> str:
-    """`when redis was killed`, of the faults with these ids, or else of all."""
+    """Returns a clause such as `when redis was killed` for the faults with these ids, or else for all."""
     blamed = [fault for fault in run.faults if fault.id in ids] or run.faults
     clauses = {words_of(run, fault).clause for fault in blamed}
     return clauses.pop() if len(clauses) == 1 else f"during {len(blamed)} faults"
 
 
 def when_lost(run: Recording, ids: Collection[str] = ()) -> str:
-    """As `when`. In a failover, a former leader can acknowledge writes long after its fault, and lose them."""
+    """Returns the clause of `when`, with `after` in a failover: a former leader can lose writes much later."""
     return as_after(when(run, ids)) if run.last_demotion else when(run, ids)
 
 
@@ -123,7 +123,7 @@ def as_after(clause: str) -> str:
 
 
 def sentences(run: Recording, result: Result) -> list[str]:
-    """Returns the same sentence with ever fewer details. Empty where no request shows what users met."""
+    """Returns headlines on what users met, the most detailed first, or none if no request shows that."""
     if not (users := result.users):
         return []
     if not result.impact:
@@ -135,7 +135,7 @@ def sentences(run: Recording, result: Result) -> list[str]:
         both = what if what == late.sentence else f"{what}, and {text.uncapitalize(late.sentence)}"
         return [f"{both} {clause}", both, late.sentence]
     if (parts := result.users_outage_parts) and users.recovery.broken:
-        return _of_failover(result, users, parts, clause)
+        return _failover_sentences(result, users, parts, clause)
     if result.impact != UNAFFECTED and _kept_its_leader(run, result):
         return [f"{what} {clause}. No other node took over", f"{what}. No other node took over", what]
     return [f"{what} {clause}", what]
@@ -155,7 +155,7 @@ def outage_in_words(result: Result, users: Users) -> str:
     return what
 
 
-def _of_failover(result: Result, users: Users, parts: OutageParts, clause: str) -> list[str]:
+def _failover_sentences(result: Result, users: Users, parts: OutageParts, clause: str) -> list[str]:
     """Says how long the users' outage lasted, and how soon the store was ready if that was much sooner."""
     what = outage_in_words(result, users)
     if parts.total - parts.failover < max(MIN_DELAY, MIN_DELAY_SHARE * parts.total):
@@ -188,7 +188,9 @@ def what_users_met(result: Result, users: Users) -> str:
         return narrower.get(result.impact_basis, "Users noticed nothing")
     if users.source == "workload" and users.recovery.broken:
         took = users.recovery.worst_outage
-        return f"Writes stopped{_lasting(users, took)}" if took else "Writes stopped and did not resume"
+        return (
+            f"Writes stopped{_duration_phrase(users, took)}" if took else "Writes stopped and did not resume"
+        )
     if result.impact == SLOWER:
         who = "Requests" if users.slow_share >= MOST else "Some requests"
         times = round(float(f"{users.slowdown:.2g}"))
@@ -203,13 +205,13 @@ def what_users_met(result: Result, users: Users) -> str:
     if users.errors < MIN_REQUESTS:
         errors = f"{users.errors} of {text.count(users.requests, 'request')} failed"
     else:
-        errors = f"Users got errors{_lasting(users, users.errors_lasted)}"
+        errors = f"Users got errors{_duration_phrase(users, users.errors_lasted)}"
     unanswered = f"{text.count(users.timed_out, 'request')} timed out"
     return f"{errors}, and {unanswered}" if users.timed_out else errors
 
 
-def waited(users: Users) -> str:
-    """`waited more than 5 s`."""
+def timeout_phrase(users: Users) -> str:
+    """Returns words such as `waited more than 5 s`."""
     return f"waited more than {text.limit(users.timeout, 'duration')}" if users.timeout else "got no answer"
 
 
@@ -218,10 +220,10 @@ def _failed_checks(result: Result, users: Users) -> str:
     if users.failed < MIN_REQUESTS:
         return f"{users.failed} of {text.count(users.requests, 'health check')} of {service} failed"
     how = "failed" if users.errors else "timed out"
-    return f"Health checks of {service} {how}{_lasting(users, users.failures_lasted)}"
+    return f"Health checks of {service} {how}{_duration_phrase(users, users.failures_lasted)}"
 
 
-def _lasting(users: Users, seconds: float) -> str:
+def _duration_phrase(users: Users, seconds: float) -> str:
     return "" if users.recovery.in_doubt else f" for {text.seconds(seconds)}"
 
 

@@ -23,7 +23,7 @@ SERIALIZABLE = Safeguard(
 
 
 def current_reads(code: str, cost: str, where: str = IN_CLIENTS, *, is_proven: bool = False) -> Safeguard:
-    """`code` is what the kind's client does with `read_from: leader`."""
+    """Returns the advice against stale reads. `code` is what the client does for `read_from: leader`."""
     setting = Setting("read_from", "leader", option="read_from", code=code)
     return Safeguard(("stale-read",), (setting,), cost, where, is_proven=is_proven)
 

@@ -31,7 +31,7 @@ def fetch(
     """Fetches `programs`, and returns an error message for each that it could not get. Setting `stop` ends it."""
     wanted = list(dict.fromkeys(programs))
     if venv.is_off():
-        return {program: _error(program, f"{SWITCH} is off", may_pass=False) for program in wanted}
+        return {program: _error_message(program, f"{SWITCH} is off", may_pass=False) for program in wanted}
     failed = dict.fromkeys(wanted, "interrupted")
     try:
         if wanted:
@@ -47,11 +47,13 @@ def fetch(
             program: why and f"can't write to {folder} ({error.strerror})" for program, why in failed.items()
         }
     return {
-        program: _error(program, why, may_pass=_has_source(program)) for program, why in failed.items() if why
+        program: _error_message(program, why, may_pass=_has_source(program))
+        for program, why in failed.items()
+        if why
     }
 
 
-def _error(program: Program, why: str, *, may_pass: bool) -> str:
+def _error_message(program: Program, why: str, *, may_pass: bool) -> str:
     remedy = f"Try again, or {program.remedy}" if may_pass else f"To use it, {program.remedy}"
     return f"Can't get {program.name}: {why}. {remedy}."
 
@@ -73,11 +75,11 @@ class _Session:
         self.apt = apt.Apt(commands, scratch)
 
     def get(self, program: Program) -> str:
-        """Why no source has the program; "" once it is there."""
+        """Fetches a program from the first source that has it. Returns "" on success, or else why none had it."""
         if self.waited and program.find():
             return ""
         reasons = []
-        for source in (self._from_debian, self._from_conda, self._from_maven):
+        for source in (self._fetch_from_debian, self._fetch_from_conda, self._fetch_from_maven):
             try:
                 if source(program):
                     return ""
@@ -86,7 +88,7 @@ class _Session:
         tools = [tool for tool, package in (("apt", program.package), ("conda", program.conda)) if package]
         return "; ".join(reasons) or f"this machine has no {' or '.join(tools)}"
 
-    def _from_debian(self, program: Program) -> bool:
+    def _fetch_from_debian(self, program: Program) -> bool:
         if not (program.package and apt.available()):
             return False
         if os.geteuid() == 0:
@@ -107,7 +109,7 @@ class _Session:
         self._publish(program, unpacked.launchers(tree, self.scratch / f"{program.package}.bin"))
         return True
 
-    def _from_conda(self, program: Program) -> bool:
+    def _fetch_from_conda(self, program: Program) -> bool:
         if not (program.conda and (manager := conda.manager())):
             return False
         tree = self.folder / "packages" / f"conda-{program.conda}"
@@ -116,7 +118,7 @@ class _Session:
         self._publish(program, conda.links(tree, self.scratch / f"{program.conda}.links"))
         return True
 
-    def _from_maven(self, program: Program) -> bool:
+    def _fetch_from_maven(self, program: Program) -> bool:
         if not program.maven:
             return False
         if not MAVEN.find() and (why := self.get(MAVEN)):
@@ -156,7 +158,7 @@ def open_session(folder: Path, say: Callable[[str], None], stop: threading.Event
 
 
 def _lock(folder: Path, say: Callable[[str], None], stop: threading.Event) -> tuple[IO[str], bool]:
-    """The lock of the folder, and whether another process held it."""
+    """Waits for the folder's lock, and returns it with whether another process held it."""
     waited, deadline = False, time.monotonic() + venv.time_limit()
     while isinstance(lock := state.lock(folder / "lock", str(os.getpid())), str):
         if not waited:

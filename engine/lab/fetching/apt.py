@@ -67,10 +67,10 @@ class Apt:
         self._waiting_since = 0.0  # one limit for all packages
 
     def install(self, package: str, *more: str) -> None:
-        with self._updated():
-            self._get(*INSTALL, "--download-only", package, *more)
-            with _no_services():
-                self._get(*INSTALL, "--no-remove", package, *more, finish=True)
+        with self._with_updated_lists():
+            self._run_apt_get(*INSTALL, "--download-only", package, *more)
+            with _prevent_service_starts():
+                self._run_apt_get(*INSTALL, "--no-remove", package, *more, finish=True)
 
     def download(self, package: str) -> list[Path]:
         """The archives of the package and of the dependencies that this machine lacks.
@@ -79,19 +79,21 @@ class Apt:
         redis-server is a link into redis-tools.
         """
         archives = self.home / package
-        with self._updated(*self._private):
+        with self._with_updated_lists(*self._private_options):
             everything = self._would_install(package, "-oDir::State::status=/dev/null")
             family = {name for name in everything if name.startswith(package.partition("-")[0])}
             archives.mkdir()
-            self._get(*self._private, "download", *family | self._would_install(package), cwd=archives)
+            self._run_apt_get(
+                *self._private_options, "download", *family | self._would_install(package), cwd=archives
+            )
         return sorted(archives.glob("*.deb"))
 
     def _would_install(self, package: str, *options: str) -> set[str]:
-        plan = self._get(*self._private, *options, "--simulate", *INSTALL, package)
+        plan = self._run_apt_get(*self._private_options, *options, "--simulate", *INSTALL, package)
         return set(re.findall(r"^Inst (\S+)", plan, re.MULTILINE))
 
     @cached_property
-    def _private(self) -> tuple[str, ...]:
+    def _private_options(self) -> tuple[str, ...]:
         """The options with which apt writes only into `home`."""
         for name in ("lists", "archives"):
             (self.home / name / "partial").mkdir(parents=True)
@@ -106,11 +108,13 @@ class Apt:
         return ("-c", str(self.home / "apt.conf"), *options)
 
     @contextmanager
-    def _updated(self, *options: str) -> Iterator[None]:
-        """A source that is down may not be needed, so it is reported only if the work inside fails."""
+    def _with_updated_lists(self, *options: str) -> Iterator[None]:
+        """Updates the package lists once before the block. A source that is down is reported only if the block fails,
+        since it may not be needed.
+        """
         if self._update_output is None:
             try:
-                self._update_output = self._get(*options, "update")
+                self._update_output = self._run_apt_get(*options, "update")
             except Failed as failed:
                 self._update_output = failed.output
         try:
@@ -121,12 +125,12 @@ class Apt:
                 raise CannotRun(f"apt can't reach its sources (`{down[1][:150]}`)") from None
             raise
 
-    def _get(self, *arguments: str, cwd: Path = Path("/"), finish: bool = False) -> str:
+    def _run_apt_get(self, *arguments: str, cwd: Path = Path("/"), finish: bool = False) -> str:
         """Runs apt-get, again while a lock is held: DPkg::Lock::Timeout is silent, and covers only dpkg's locks."""
         waiting = False
         while True:
             try:
-                with _not_at_boot() if finish else nullcontext():
+                with _disable_new_units() if finish else nullcontext():
                     return self.commands.run(
                         "apt-get", *arguments, cwd=cwd, finish=finish, variables=VARIABLES
                     )
@@ -146,8 +150,10 @@ class Apt:
 
 
 @contextmanager
-def _no_services() -> Iterator[None]:
-    """Debian starts a server when it is installed, unless policy-rc.d forbids it. A machine's own policy stays."""
+def _prevent_service_starts() -> Iterator[None]:
+    """Keeps Debian from starting the servers that it installs during the block, by a policy-rc.d. A machine's own policy
+    stays.
+    """
     if POLICY_FILE.exists() and POLICY_FILE.read_bytes() != POLICY.encode():
         yield
         return
@@ -160,7 +166,7 @@ def _no_services() -> Iterator[None]:
 
 
 @contextmanager
-def _not_at_boot() -> Iterator[None]:
+def _disable_new_units() -> Iterator[None]:
     """Disables the units that packages enable meanwhile. Debian's records stay, so an upgrade leaves them disabled."""
     before = set(ENABLED_BY_PACKAGES.glob("*/*"))
     try:

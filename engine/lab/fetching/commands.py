@@ -35,7 +35,9 @@ class Failed(CannotRun):
 
 @dataclass(frozen=True)
 class Commands:
-    """Commands inherit `lock`: if this process is killed, the next fetch waits until they have ended."""
+    """Runs package managers. They inherit `lock`, so if this process is killed, the next fetch waits until they have
+    ended.
+    """
 
     say: Callable[[str], None]
     stop: threading.Event
@@ -44,7 +46,9 @@ class Commands:
     def run(
         self, *argv: str, cwd: Path = Path("/"), finish: bool = False, variables: Mapping[str, str] = {}
     ) -> str:
-        """Returns the output. Raises CannotRun or Interrupted. With `finish`, a command that has started is never ended."""
+        """Runs a command and returns its output. With `finish`, it is never killed once started. Raises CannotRun or
+        Interrupted.
+        """
         if self.stop.is_set():
             raise Interrupted
         deadline = time.monotonic() + venv.time_limit()

@@ -8,7 +8,7 @@ from engine.lab.fetching.commands import Commands
 
 
 def manager() -> str | None:
-    """Its path. The variables name it where the command is a function of the shell."""
+    """Returns the path of micromamba, mamba or conda, or None. Variables name it if the command is a shell function."""
     names = ("micromamba", "mamba", "conda", os.environ.get("MAMBA_EXE"), os.environ.get("CONDA_EXE"))
     return next(filter(None, map(shutil.which, filter(None, names))), None)
 

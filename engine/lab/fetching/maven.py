@@ -37,6 +37,6 @@ def download(commands: Commands, mvn: str, artifacts: Sequence[str], folder: Pat
 
 
 def _cause(output: str) -> str:
-    """The end of the error, which may have several lines: Maven names the cause last, and then its help."""
+    """Returns the end of Maven's error before its help text, since Maven names the cause last."""
     error = " ".join(output.partition("-> [Help")[0].replace("[ERROR]", "").split()) or "no message"
     return error if len(error) <= MAX_ERROR else f"…{error[-MAX_ERROR:]}"

@@ -51,11 +51,11 @@ def launchers(tree: Path, folder: Path) -> list[Path]:
     """Writes a script into `folder` for each program. They work from the `bin` of the fetched programs."""
     folder.mkdir()
     variables = ""
-    if libraries := ":".join(f"$tree/{path.relative_to(tree)}" for path in _matching(tree, LIBRARIES)):
+    if libraries := ":".join(f"$tree/{path.relative_to(tree)}" for path in _glob_all(tree, LIBRARIES)):
         variables += f'export LD_LIBRARY_PATH="{libraries}${{LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}}"\n'
     if (tree / FONTS_FILE).exists():
         variables += f'export FONTCONFIG_FILE="$tree/{FONTS_FILE}"\n'
-    for program in filter(Path.is_file, _matching(tree, PROGRAMS)):
+    for program in filter(Path.is_file, _glob_all(tree, PROGRAMS)):
         script = LAUNCHER.format(package=tree.name, variables=variables, program=program.relative_to(tree))
         (folder / program.name).write_text(script)
         (folder / program.name).chmod(0o755)
@@ -66,7 +66,7 @@ def load(tree: Path) -> None:
     """Loads the libraries into this process, which then finds them by their names."""
     if (tree / FONTS_FILE).exists():
         os.environ.setdefault("FONTCONFIG_FILE", str(tree / FONTS_FILE))
-    left = {library for folder in _matching(tree, LIBRARIES) for library in folder.glob("*.so.*")}
+    left = {library for folder in _glob_all(tree, LIBRARIES) for library in folder.glob("*.so.*")}
     before = 0
     while len(left) != before:  # a library loads only after those that it needs
         before = len(left)
@@ -76,5 +76,5 @@ def load(tree: Path) -> None:
                 left.remove(library)
 
 
-def _matching(tree: Path, patterns: tuple[str, ...]) -> list[Path]:
+def _glob_all(tree: Path, patterns: tuple[str, ...]) -> list[Path]:
     return [path for pattern in patterns for path in sorted(tree.glob(pattern))]

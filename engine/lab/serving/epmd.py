@@ -21,7 +21,7 @@ _LONG_CREATION = 6  # from this version on, the number that tells incarnations o
 
 
 class Mapper:
-    """`doors` are ports by the name of a node."""
+    """Speaks the epmd protocol. `doors` has the port to report for each node's name."""
 
     def __init__(self, port: int, doors: Mapping[str, int]) -> None:
         self._port = port
@@ -29,7 +29,7 @@ class Mapper:
         self._about: dict[str, bytes] = {}  # the request by which each node registered
         self._creation = 0
 
-    async def talk(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def serve_client(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with suppress(OSError, asyncio.IncompleteReadError, struct.error, UnicodeDecodeError):
             try:
                 (length,) = struct.unpack("!H", await reader.readexactly(2))
@@ -38,7 +38,7 @@ class Mapper:
                 if kind == REGISTER:
                     await self._register(content, reader, writer)
                 elif kind == PORT_OF:
-                    writer.write(self._where(content.decode()))
+                    writer.write(self._port_response(content.decode()))
                 elif kind == NAMES:
                     writer.write(struct.pack("!I", self._port) + self._names().encode())
                 await writer.drain()
@@ -65,7 +65,7 @@ class Mapper:
         finally:
             del self._about[name]
 
-    def _where(self, name: str) -> bytes:
+    def _port_response(self, name: str) -> bytes:
         if name not in self._about:
             return PORT + b"\1"
         return PORT + b"\0" + struct.pack("!H", self._port_of(name)) + self._about[name][2:]
@@ -78,7 +78,7 @@ class Mapper:
 
 
 async def serve(host: str, port: int, doors: Mapping[str, int]) -> None:
-    server = await asyncio.start_server(Mapper(port, doors).talk, host, port)
+    server = await asyncio.start_server(Mapper(port, doors).serve_client, host, port)
     async with server:
         await server.serve_forever()
 

@@ -51,7 +51,7 @@ def health() -> Answer:
     """Fails while orders fail."""
     if _CHECKS_DEPENDENCIES:
         query("SELECT 1")
-        if HAS_CUSTOMERS and (failing := customers.failing()):
+        if HAS_CUSTOMERS and (failing := customers.failing_dependencies()):
             return UNAVAILABLE, f"{failing[0]} fails"
     return "200 OK", "well"
 

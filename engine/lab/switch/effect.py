@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, fields
 from time import monotonic_ns
 from typing import Any
 
-from engine.lab.switch.frames import corrupted, is_unicast
+from engine.lab.switch.frames import flip_random_bit, is_unicast
 from engine.proxy.distributions import DISTRIBUTIONS
 from engine.proxy.metering.hits import Hits
 from engine.runtime.clock import NS
@@ -23,7 +23,9 @@ Carrier = Callable[[int, bytes], Iterator[tuple[int, bytes]]]
 
 @dataclass(frozen=True)
 class Effect:
-    """Times are in seconds, `rate` in bytes a second, all else are probabilities from 0 to 1."""
+    """What happens to packets. Times are in seconds, `rate` is in bytes a second, and the rest are probabilities from 0
+    to 1.
+    """
 
     cut: bool = False
     latency: float = 0.0
@@ -72,25 +74,27 @@ class _Carrier:
         self._waits = int(max(MAX_QUEUE_TIME, MIN_QUEUE / effect.rate) * NS) if effect.rate else 0
 
     def carry(self, due: int, packet: bytes) -> Iterator[tuple[int, bytes]]:
-        """Counts the packet if it was changed. Multicasts do not count: kernels send them on an idle link, too."""
-        out = list(self._change(due, packet))
+        """Applies the effect to a packet, and counts it if it changed. Multicasts don't count, since kernels send them on
+        an idle link too.
+        """
+        out = list(self._apply_effect(due, packet))
         tolerance = MIN_WAIT if self._effect.rate and not self._effect.latency else 1
         if (len(out) != 1 or out[0][1] is not packet or out[0][0] - due >= tolerance) and is_unicast(packet):
             self._effect.hits.count += 1
         return iter(out)
 
-    def _change(self, due: int, packet: bytes) -> Iterator[tuple[int, bytes]]:
+    def _apply_effect(self, due: int, packet: bytes) -> Iterator[tuple[int, bytes]]:
         effect, chance = self._effect, random.random
         if effect.cut or (effect.loss and chance() < effect.loss):
             return
         if effect.corrupt and chance() < effect.corrupt:
-            packet = corrupted(packet)
+            packet = flip_random_bit(packet)
         for _ in range(2 if effect.duplicate and chance() < effect.duplicate else 1):
-            sent = self._sent(self._late(due), len(packet))
+            sent = self._apply_rate_limit(self._add_delay(due), len(packet))
             if sent is not None:
                 yield sent, packet
 
-    def _late(self, due: int) -> int:
+    def _add_delay(self, due: int) -> int:
         """When to send a packet that would be sent at `due` without latency and reordering.
 
         A reordered packet is held from now on, not from `due`: where the switch is late, the packets behind it have
@@ -104,7 +108,8 @@ class _Carrier:
         held = effect.reorder and random.random() < effect.reorder
         return max(due, monotonic_ns()) + int(effect.behind * NS) if held else due
 
-    def _sent(self, due: int, size: int) -> int | None:
+    def _apply_rate_limit(self, due: int, size: int) -> int | None:
+        """Returns when a packet leaves under the rate limit, in ns, or None if the queue is full."""
         if not self._effect.rate:
             return due
         begins = max(due, self._free)

@@ -9,8 +9,8 @@ ARP = b"\x08\x06"
 _PAYLOAD = HEADER + 14 + 20  # behind the headers of Ethernet and IP, where a checksum is sure to notice
 
 
-def corrupted(packet: bytes) -> bytes:
-    """With one bit of what IP carries flipped; without it, of what there is."""
+def flip_random_bit(packet: bytes) -> bytes:
+    """Returns the packet with one bit flipped: in the payload of IP, or anywhere in a frame too short for one."""
     first = _PAYLOAD if len(packet) > _PAYLOAD else HEADER
     changed = bytearray(packet)
     changed[random.randrange(first, len(packet))] ^= 1 << random.randrange(8)

@@ -38,7 +38,7 @@ class Lane:
         self.clear = not self._chain
 
     def carry(self, packet: bytes, came: int) -> None:
-        """Sends a packet, which came at `came` in monotonic ns, as the effects want it."""
+        """Passes a packet that arrived at `came` (monotonic ns) through the lane's effects, and sends it when it is due."""
         self._came = max(came, self._came)  # each batch converts the kernel's times a little differently
         packets: Iterable[tuple[int, bytes]] = [(self._came, packet)]
         for carrier in self._chain:
@@ -49,15 +49,15 @@ class Lane:
                 self.target.send(pending)
             elif self._waiting < MAX_QUEUE:
                 self._waiting += len(pending)
-                self._loop.at(due, partial(self._arrive, pending))
+                self._loop.at(due, partial(self._deliver, pending))
 
-    def _arrive(self, packet: bytes) -> None:
+    def _deliver(self, packet: bytes) -> None:
         self._waiting -= len(packet)
         self.target.send(packet)
 
 
 class Lanes:
-    """Every port to every other one."""
+    """Forwards packets between the ports, on one lane for each direction of each pair."""
 
     def __init__(self, loop: Loop, ports: Sequence[Port]) -> None:
         self.ports = {port.name: port for port in ports}
@@ -78,8 +78,8 @@ class Lanes:
     def all(self) -> Iterable[Lane]:
         return (lane for lanes in self._of.values() for lane in lanes.values())
 
-    def disturbed(self) -> None:
-        """Adapts the ports to changed effects: packets as on a wire, and their times, only where an effect needs them."""
+    def adapt_ports(self) -> None:
+        """Turns segmentation offload off and timestamps on, but only for the ports whose effects need that."""
         for name, port in self.ports.items():
             effects = [e for lane in self._of[name].values() for e in lane.effects.values()]
             port.keep_whole(not any(effect.singles_out for effect in effects))
@@ -96,7 +96,7 @@ class Lanes:
                 size = receive(buffer)
             except OSError:  # nothing more, or its node is gone
                 return None
-            for lane in _meant(buffer, lanes):
+            for lane in _lanes_for_packet(buffer, lanes):
                 lane.target.send(view[:size])
             if (taken := taken + size) > MAX_BYTES:
                 return None
@@ -113,7 +113,7 @@ class Lanes:
         return now, wall - now
 
     def _receive_stamped(self, port: Port, lanes: dict[bytes, Lane]) -> None:
-        """Like `_receive`, for a port whose packets have effects: these count from when the kernel got each packet."""
+        """Forwards the waiting packets of a port that has effects. Delays count from when the kernel got each packet."""
         buffer, view = self._buffer, self._view
         now, ahead = self._clocks()
         taken = 0
@@ -125,7 +125,7 @@ class Lanes:
             if stamp - ahead > now:  # it came after the clocks were read
                 now, ahead = self._clocks()
             came = min(max(stamp - ahead, now - MAX_AGE), now) if stamp else self._loop.now
-            for lane in _meant(buffer, lanes):
+            for lane in _lanes_for_packet(buffer, lanes):
                 if lane.clear or buffer[TYPE] == ARP:
                     lane.target.send(view[:size])
                 else:
@@ -134,7 +134,7 @@ class Lanes:
                 return
 
 
-def _meant(buffer: bytearray, lanes: dict[bytes, Lane]) -> Iterable[Lane]:
+def _lanes_for_packet(buffer: bytearray, lanes: dict[bytes, Lane]) -> Iterable[Lane]:
     """The lane to the receiver of a packet; all lanes for a broadcast."""
     lane = lanes.get(bytes(buffer[TO]))
     return (lane,) if lane else lanes.values() if buffer[TO][0] & 1 else ()

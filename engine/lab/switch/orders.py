@@ -21,16 +21,16 @@ class Orders:
         self._hits: dict[str, Hits] = {}  # by mark
 
     def answer(self, received: bytearray) -> tuple[bytes, bool] | None:
-        answer = json_line.answer(received, self._understand)
+        answer = json_line.answer(received, self._answer_line)
         return None if answer is None else (answer, True)
 
-    def _understand(self, line: bytes) -> Answer:
+    def _answer_line(self, line: bytes) -> Answer:
         try:
-            return self._do(json.loads(line))
+            return self._carry_out(json.loads(line))
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
             return {"error": f"The lab's switch does not understand the command: {error!r}."}
 
-    def _do(self, message: Order) -> Answer:
+    def _carry_out(self, message: Order) -> Answer:
         action = message["do"]
         if action == "hello":
             return {"ports": list(self._lanes.ports)}
@@ -44,20 +44,20 @@ class Orders:
         return {"marks": marks, "hits": {mark: self._hits[mark].count for mark in marks}}
 
     def _disturb(self, message: Order) -> None:
-        """Replaces the disturbance of the same mark."""
+        """Puts an effect on the lanes that the order names, in place of an earlier one with the same mark."""
         mark, until = str(message["mark"]), float(message["until"])
         parsed = effect.read(message["how"])
-        lanes = self._meant(message["node"], message["others"], message.get("direction", "both"))
+        lanes = self._select_lanes(message["node"], message["others"], message.get("direction", "both"))
         hits = self._hits.get(mark) or Hits()
         self._clear(mark)
         self._hits[mark] = hits
         for lane in lanes:
             lane.put(mark, replace(parsed, hits=hits))
-        self._lanes.disturbed()
+        self._lanes.adapt_ports()
         self._until[mark] = time.monotonic() + until - time.time()
-        self._look(mark)
+        self._clear_when_expired(mark)
 
-    def _meant(self, node: str, others: list[str], direction: str) -> list[Lane]:
+    def _select_lanes(self, node: str, others: list[str], direction: str) -> list[Lane]:
         if direction not in ("both", "to-node", "from-node"):
             raise ValueError(f"unknown direction {direction!r}")
         if missing := sorted({node, *others} - set(self._lanes.ports)):
@@ -66,13 +66,13 @@ class Orders:
         toward = [self._lanes.lane(other, node) for other in others if direction != "from-node"]
         return toward + [self._lanes.lane(node, other) for other in others if direction != "to-node"]
 
-    def _look(self, mark: str) -> None:
+    def _clear_when_expired(self, mark: str) -> None:
         """Ends the disturbance when it has expired; it may have been cleared or replaced meanwhile."""
         left = self._until.get(mark, 0.0) - time.monotonic()
         if left <= 0:
             self._clear(mark)
         else:
-            self._loop.after(left, lambda: self._look(mark))
+            self._loop.after(left, lambda: self._clear_when_expired(mark))
 
     def _clear(self, mark: str) -> None:
         if self._until.pop(mark, None) is not None:
@@ -80,7 +80,7 @@ class Orders:
             for lane in self._lanes.all():
                 if mark in lane.effects:
                     lane.put(mark, None)
-            self._lanes.disturbed()
+            self._lanes.adapt_ports()
 
     def _marks(self) -> dict[str, list[list[str]]]:
         """The lanes of each active mark. Expired ones are cleared first, as their timers may be late."""

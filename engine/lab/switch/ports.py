@@ -19,7 +19,9 @@ SOCKET_BUFFER = 4 << 20  # bytes, as far as the kernel allows
 
 
 class Port:
-    """`device` is the switch's end, `far` the node's, in the network namespace of the descriptor `space`."""
+    """A port of the switch. `device` is the switch's end of the cable, and `far` the node's, in the namespace of the
+    descriptor `space`.
+    """
 
     def __init__(self, name: str, device: str, mac: str, far: str, space: int) -> None:
         self.name = name
@@ -27,7 +29,7 @@ class Port:
         self.whole = False  # whether the node may send large packets, without checksums
         self._far = far
         self._space = space
-        self.socket = _packets(device)
+        self.socket = _open_packet_socket(device)
         self.fileno = self.socket.fileno()
         large.allow(device)
         with namespaces.inside(space):
@@ -35,7 +37,7 @@ class Port:
         self.keep_whole(True)  # a killed switch may have left it off
 
     def stamp(self, on: bool) -> None:
-        """Turns on or off that the kernel records when each packet came."""
+        """Turns the kernel's timestamps of arriving packets on or off."""
         self.socket.setsockopt(socket.SOL_SOCKET, _TIMESTAMPNS, int(on))
 
     def receive(self, buffer: bytearray) -> tuple[int, int]:
@@ -57,7 +59,7 @@ class Port:
             self.socket.send(packet)
 
     def keep_whole(self, whole: bool) -> None:
-        """Lets the node leave segmentation and checksums to its device, or not."""
+        """Turns the node's offload of segmentation and checksums on or off."""
         if whole == self.whole:
             return
         self.whole = whole
@@ -66,7 +68,7 @@ class Port:
                 _ethtool(control, self._far, command, int(whole))
 
 
-def _packets(device: str) -> socket.socket:
+def _open_packet_socket(device: str) -> socket.socket:
     packets = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
     for option in (_VNET_HDR, _IGNORE_OUTGOING, _QDISC_BYPASS):
         packets.setsockopt(_SOL_PACKET, option, 1)

@@ -32,16 +32,16 @@ def main() -> None:
     loop = Loop()
     orders = Orders(loop, Lanes(loop, [Port(**port) for port in spec["ports"]]))
     Responder(loop, listen_at(Path(spec["path"])), orders.answer)
-    loop.watch(0, lambda mask: _leashed(spec["networks"]), _EPOLLIN_OR_HUP)
+    loop.watch(0, lambda mask: _exit_if_keeper_died(spec["networks"]), _EPOLLIN_OR_HUP)
     gc.collect()
     gc.disable()
     os.write(1, READY)
     loop.run()
 
 
-def _leashed(networks: list[int]) -> None:
+def _exit_if_keeper_died(networks: list[int]) -> None:
     if not os.read(0, 4096):
-        namespaces.empty(networks)
+        namespaces.kill_all_in(networks)
         os._exit(0)
 
 

@@ -67,7 +67,7 @@ class System(ABC):
         return {}
 
     def described(self, site: Site, name: str, group: str) -> TargetOptions:
-        """More keys for the document of a group, such as its journeys. `name` is that of the cluster."""
+        """Returns further keys for the document of a group, such as its journeys. `name` is that of the cluster."""
         return {}
 
     def form(self, cluster: ClusterServers) -> None:

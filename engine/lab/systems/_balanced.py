@@ -88,7 +88,7 @@ class Balanced(System):
 
     @classmethod
     def missing(cls) -> list[Program]:
-        """The missing balancers where both are missing: one is enough."""
+        """Returns both balancers if neither is installed, and else nothing, since one is enough."""
         missing = super().missing()
         return missing if len(missing) == len(cls.needs) else []
 
@@ -98,7 +98,7 @@ class Balanced(System):
             self._node(site, name, place, port)
             for name, place, port in zip(self.names, site.places[1:], numbers[1:], strict=True)
         ]
-        return [self._balancer(site, site.places[0], numbers[0], backends), *backends]
+        return [self._lay_out_balancer(site, site.places[0], numbers[0], backends), *backends]
 
     def _node(self, site: Site, name: str, place: Place, port: int) -> Server:
         """A node, whose only client is the balancer; that one connects through the node's link."""
@@ -115,7 +115,7 @@ class Balanced(System):
             behind=own.upstream,
         )
 
-    def _balancer(self, site: Site, place: Place, port: int, backends: list[Server]) -> Server:
+    def _lay_out_balancer(self, site: Site, place: Place, port: int, backends: list[Server]) -> Server:
         name = self.balancer
         folder, file = site.fresh(f"{name}.data"), site.directory / f"{name}.conf"
         if name == "haproxy":

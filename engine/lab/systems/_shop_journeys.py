@@ -6,7 +6,7 @@ RATE = "5/s"
 
 
 def journeys(database: str, payments: str, password: str) -> list[Json]:
-    """The first two are names of services."""
+    """Returns the shop's journeys for browsing and ordering. `database` and `payments` are names of services."""
     logged_in = {"Authorization": "Bearer {token}"}
     login = {"post": "/login", "json": {"user": "anna", "password": password}, "keep": {"token": "token"}}
     order = {

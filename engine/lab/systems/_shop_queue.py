@@ -38,7 +38,9 @@ sentinel failover-timeout queue 5000
 
 
 def lay_out(site: Site, places: Sequence[Place], ports: Sequence[int], password: str) -> list[Server]:
-    """The servers, then the Sentinel. No link stands before them: the Sentinel names their own addresses."""
+    """Configures the three Redis servers and the Sentinel. They get no link proxy, since the Sentinel names their own
+    addresses.
+    """
     replica = SERVER_CONF + "replicaof {primary}\n"
     roles = {"q1": SERVER_CONF, "q2": replica, "q3": replica, SENTINEL: SENTINEL_CONF}
     values = {"password": password, "primary": f"{places[0].host} {ports[0]}"}

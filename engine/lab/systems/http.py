@@ -2,7 +2,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar
 
-from engine.lab.health import healthy
+from engine.lab.health import is_healthy
 from engine.lab.server import Server
 from engine.lab.systems._balanced import BACKENDS, Balanced
 
@@ -23,4 +23,4 @@ class Http(Balanced):
 
     @staticmethod
     def well(server: Server) -> bool:
-        return healthy(f"http://{server.address}/health")
+        return is_healthy(f"http://{server.address}/health")

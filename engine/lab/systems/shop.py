@@ -9,7 +9,7 @@ from engine import ROOT
 from engine.errors import suggest
 from engine.formats.json_object import Json
 from engine.lab import self_signed
-from engine.lab.health import healthy
+from engine.lab.health import is_healthy
 from engine.lab.places import Place
 from engine.lab.programs import HAPROXY, VALKEY, Program
 from engine.lab.server import Server
@@ -139,8 +139,8 @@ class Shop(System):
         main = replace(site, places=site.places[:count], preferred=site.preferred[: 2 * count])
         front, database, cache, *places = main.places
         numbers = main.ports(8080, 8404)
-        store = self._database(site, database, numbers[1][0])
-        kept = self._cache(site, cache, numbers[2][0])
+        store = self._lay_out_database(site, database, numbers[1][0])
+        kept = self._lay_out_cache(site, cache, numbers[2][0])
         balancer = site.door(f"{front.host}:{numbers[0][0]}")
         environ = {
             "PYTHONPATH": str(ROOT),
@@ -153,9 +153,9 @@ class Shop(System):
         }
         others: list[Server] = []
         if not self.small:
-            others, environ = self._others(site, site.places[count:], environ)
+            others, environ = self._lay_out_extras(site, site.places[count:], environ)
         backends = [
-            self._api(site, name, place, port, environ)
+            self._lay_out_api(site, name, place, port, environ)
             for name, place, (port, _) in zip(self.names, places, numbers[3:], strict=True)
         ]
         file = site.directory / "haproxy.conf"
@@ -175,7 +175,9 @@ class Shop(System):
         return text.replace("GET /health", "GET /alive").replace("timeout server 10s", patience)
 
     def api_command(self, address: str) -> tuple[str, ...]:
-        """The API runs in the folder of its code, since the location of a finding is relative to that."""
+        """Returns the command of an API process. It runs in the folder of its code, since a finding's location is
+        relative to that.
+        """
         return (
             sys.executable, "-m", "gunicorn", "--bind", address, "--workers", "1",
             "--threads", "8" if self.small else "32", "--graceful-timeout", "1" if self.small else "4",
@@ -186,7 +188,7 @@ class Shop(System):
     def worker_command(self) -> tuple[str, ...]:
         return _module(WORKER)
 
-    def _api(self, site: Site, name: str, place: Place, port: int, environ: dict[str, str]) -> Server:
+    def _lay_out_api(self, site: Site, name: str, place: Place, port: int, environ: dict[str, str]) -> Server:
         own = site.door(f"{place.host}:{port}")
         wrapper = (sys.executable, "-m", "engine", "exec", "--") if self.under_exec else ()
         argv = (*wrapper, *self.api_command(own.upstream))
@@ -195,7 +197,7 @@ class Shop(System):
             name, own.listen, site.directory, place, argv, environ=more, group=API, behind=own.upstream
         )
 
-    def _others(
+    def _lay_out_extras(
         self, site: Site, places: Sequence[Place], environ: dict[str, str]
     ) -> tuple[list[Server], dict[str, str]]:
         """The servers that a small shop lacks, and the environment of the API with their addresses."""
@@ -204,9 +206,9 @@ class Shop(System):
         ports = [port for (port,) in rest.ports(8000)]
         queue = _shop_queue.lay_out(site, queued, ports[:-2], self._secret(site, QUEUE))
         certificate, key = site.directory / CERTIFICATE, site.directory / "payments.key"
-        payments = _called(site, PAYMENTS, paying, ports[-2], str(certificate), str(key))
+        payments = _lay_out_http_dependency(site, PAYMENTS, paying, ports[-2], str(certificate), str(key))
         self_signed.write(certificate, key, PAYMENTS, (paying.host, payments.host))
-        recommendations = _called(site, RECOMMENDATIONS, recommending, ports[-1])
+        recommendations = _lay_out_http_dependency(site, RECOMMENDATIONS, recommending, ports[-1])
         environ = {**environ, "SENTINEL": queue[-1].address, "QUEUE_PASSWORD": self._secret(site, QUEUE)}
         weak = environ["WEAK"].replace("no-reconnect", "")  # that one is the API's
         own = {**environ, "WEAK": weak, "MAIL_TIME": str(self.mail_time)}
@@ -219,11 +221,11 @@ class Shop(System):
             "CUSTOMER_PASSWORD": self._secret(site, CUSTOMER),
         }
 
-    def _database(self, site: Site, place: Place, port: int) -> Server:
+    def _lay_out_database(self, site: Site, place: Place, port: int) -> Server:
         (server,) = Postgres(nodes=1).lay_out(replace(site, places=(place,), preferred=(port,)))
         return replace(server, name=DATABASE, group=DATABASE)
 
-    def _cache(self, site: Site, place: Place, port: int) -> Server:
+    def _lay_out_cache(self, site: Site, place: Place, port: int) -> Server:
         folder, own = site.fresh("cache.data"), site.door(f"{place.host}:{port}")
         file = folder / "node.conf"
         password = self._secret(site, CACHE)
@@ -233,7 +235,7 @@ class Shop(System):
 
     @staticmethod
     def _secret(site: Site, group: str) -> str:
-        """The password of a group of servers, in a file of its owner's alone; made when it is first asked for."""
+        """Returns the password of a group of servers. The first call creates it, in a file that only its owner can read."""
         file = site.directory / f"{group}.password"
         if not file.exists():
             file.touch(0o600)
@@ -265,7 +267,7 @@ class Shop(System):
         return {"journeys": _shop_journeys.journeys(f"{name} {DATABASE}", f"{name} {PAYMENTS}", password)}
 
     def form(self, cluster: ClusterServers) -> None:
-        """The API and the worker start when the database has tables.
+        """Starts the servers in order: the API and the worker once the database has its tables.
 
         The Sentinel starts after the replicas, because it looks for new ones only every ten seconds.
         """
@@ -290,8 +292,13 @@ class Shop(System):
 
     def ready(self, cluster: ClusterServers) -> bool:
         return (
-            all(map(_well, [*cluster.nodes, *cluster.group(API), *cluster.group(RECOMMENDATIONS)]))
-            and all(healthy(f"https://{server.address}/health") for server in cluster.group(PAYMENTS))
+            all(
+                map(
+                    _answers_health_check,
+                    [*cluster.nodes, *cluster.group(API), *cluster.group(RECOMMENDATIONS)],
+                )
+            )
+            and all(is_healthy(f"https://{server.address}/health") for server in cluster.group(PAYMENTS))
             and all(
                 _shop_queue.has_worker(s, self._secret(cluster.site, QUEUE)) for s in cluster.group(SENTINEL)
             )
@@ -302,12 +309,11 @@ def _module(name: str) -> tuple[str, ...]:
     return sys.executable, "-m", f"engine.lab.serving.shopping.{name}"
 
 
-def _called(site: Site, name: str, place: Place, port: int, *arguments: str) -> Server:
-    """A service that the API calls over HTTP."""
+def _lay_out_http_dependency(site: Site, name: str, place: Place, port: int, *arguments: str) -> Server:
     own, argv = site.door(f"{place.host}:{port}"), (*_module(name), place.host, str(port), *arguments)
     environ = {"PYTHONPATH": str(ROOT)}
     return Server(name, own.listen, site.directory, place, argv, environ, group=name, behind=own.upstream)
 
 
-def _well(server: Server) -> bool:
-    return healthy(f"http://{server.address}/health")
+def _answers_health_check(server: Server) -> bool:
+    return is_healthy(f"http://{server.address}/health")

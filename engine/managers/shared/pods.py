@@ -22,7 +22,7 @@ class Owner(Protocol):
 
     @classmethod
     def of(cls, node: Node, resource: str) -> Self | None:
-        """Returns None unless the node is a pod whose controller is such a resource."""
+        """Returns the resource that controls the node's pod, or None if the node is no pod of such a resource."""
 
     @property
     def captured(self) -> Json:
@@ -38,7 +38,7 @@ class Owner(Protocol):
 
 
 def owner_type() -> type[Owner]:
-    """The client of the Kubernetes API belongs to the drivers, which are a higher package."""
+    """Returns the class that implements Owner. It is loaded by name, since it belongs to the drivers, a higher package."""
     found: type[Owner] = pkgutil.resolve_name("engine.drivers.kubernetes.custom_owner:CustomOwner")
     return found
 

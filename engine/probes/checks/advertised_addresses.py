@@ -21,10 +21,13 @@ _seen: dict[
 ] = {}  # by the nodes' addresses: when each address was last told
 
 
-def advertised(service: Target) -> list[str]:
-    """Empty for a kind that has none, or with `port_only`. Raises Refused if no node tells them, or has done so."""
+def find_advertised(service: Target) -> list[str]:
+    """Returns the addresses that the service's nodes give their clients, with recent earlier ones.
+
+    The list is empty for a kind that has none, or with `port_only`. Raises Refused if no node has told them.
+    """
     nodes = [node for node in service.nodes_and_entry if not (node.absent or node.portless)]
-    if not (nodes and kinds.of(service.checked_as).advertises):
+    if not (nodes and kinds.facts_of(service.checked_as).advertises):
         return []
     key, now, why = tuple(node.address for node in nodes), time.monotonic(), ""
     seen = {address: at for address, at in _seen.get(key, {}).items() if now - at < KEEP}
@@ -41,23 +44,23 @@ def advertised(service: Target) -> list[str]:
 
 
 def advertised_at(address: str) -> list[str]:
-    """As `advertised`, for an address of no known service. It is asked only at the usual port of such a kind."""
+    """Returns the addresses that an unknown server advertises. Only usual ports of such kinds are asked."""
     if kind := kind_at(split_address(address)[1]):
         with suppress(Refused):
-            return advertised(Target(address, (Node(address, address),), kind))
+            return find_advertised(Target(address, (Node(address, address),), kind))
     return []
 
 
 def kind_at(port: int) -> str:
-    """The kind with advertised addresses whose usual port this is; "" if there is none."""
+    """Returns the kind with advertised addresses whose usual port this is, or ""."""
     return next((name for name, kind in kinds.built_in() if kind.advertises and port in kind.ports), "")
 
 
 async def _ask_all(nodes: Sequence[Node]) -> tuple[list[str], str]:
-    """The first good answer, or else an error."""
+    """Asks all nodes at once. Returns the first addresses that one tells, or else an error."""
     why = "no answer in time"
     with suppress(TimeoutError):
-        for answer in asyncio.as_completed([_ask(node) for node in nodes], timeout=TIMEOUT):
+        for answer in asyncio.as_completed([_ask_node(node) for node in nodes], timeout=TIMEOUT):
             told, error = await answer
             if told:
                 return told, ""
@@ -65,7 +68,8 @@ async def _ask_all(nodes: Sequence[Node]) -> tuple[list[str], str]:
     return [], why
 
 
-async def _ask(node: Node) -> tuple[list[str], str]:
+async def _ask_node(node: Node) -> tuple[list[str], str]:
+    """Returns the addresses that the node advertises, and the error to show if there are none."""
     try:
         session = REGISTRY.get(usual_for(node.kind))().session(node)
         try:

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from engine import kinds
 from engine.errors import EngineError, Refused
-from engine.probes import ODD_ANSWER, Probe, Reading, Session, unanswered, untested
+from engine.probes import ODD_ANSWER, Probe, Reading, Session, unanswered, untested_reading
 from engine.records.causes import Cause, cause_of
 from engine.records.samples import Status
 from engine.runtime import extras
@@ -50,7 +50,7 @@ class CheckedSession(Session):
         self._handshake_at = 0.0
 
     def open(self) -> Session:
-        """Raises EngineError where a password or a certificate is missing."""
+        """Returns the probe's session, opened once. Raises EngineError if a secret or port is missing."""
         if self._node.portless and self._probe.needs_port:
             raise Refused(f"{self._node.name} has no port to check.", f"Use the probe {WORKER}.")
         if not self.session:
@@ -59,13 +59,14 @@ class CheckedSession(Session):
         return self.session
 
     async def look(self) -> Reading:
+        """Checks the node, and turns errors into readings. A doubt about TLS starts a test handshake."""
         start = time.monotonic()
         timer = None
-        if not self._works and self._is_in_doubt():
+        if not self._works and self._may_have_wrong_tls():
             timer = asyncio.get_running_loop().call_later(self._timeout * 0.4, self._try_tls, start)
         try:
             if self._connects and not self._permitted:
-                await self._permit()
+                await self._check_address_allowed()
             reading = await self.open().look()
         except reach.Forbidden as error:
             reading = Reading(False, str(error.strerror), Status.CONNECTION)
@@ -74,7 +75,7 @@ class CheckedSession(Session):
         except WireError as error:
             reading = unanswered(error)
         except extras.Missing as error:
-            return untested(str(error).rstrip("."))
+            return untested_reading(str(error).rstrip("."))
         except EngineError as error:
             reading = Reading(False, str(error))
         except ODD_ANSWER:
@@ -87,12 +88,13 @@ class CheckedSession(Session):
                 self.worked = self._works = True
                 self._forget_handshake()
             return reading
-        if _was_closed(reading) and self._is_in_doubt():
+        if _was_closed(reading) and self._may_have_wrong_tls():
             left = start + self._timeout * 0.9 - time.monotonic()
             await asyncio.wait([self._try_tls(start)], timeout=max(left, 0))
         return self.explain(reading)
 
     def explain(self, reading: Reading) -> Reading:
+        """Rewords a failed reading so that it names the wrong setting, such as the password or TLS."""
         self._works = False
         if not self._connects:
             return self.session.explain(reading) if self.session else reading
@@ -121,16 +123,19 @@ class CheckedSession(Session):
     def sampled_at(self) -> int | None:
         return self.session.sampled_at() if self.session else None
 
-    def _is_in_doubt(self) -> bool:
-        """Whether TLS may be set wrongly. A node that has answered by TLS has another problem."""
+    def _may_have_wrong_tls(self) -> bool:
+        """Returns whether TLS may be set wrongly. A node that has answered by TLS has another problem."""
         if not self._connects or self._node.upstream.startswith(UDP):
             return False
-        if kinds.of(self._node.kind).ban:  # it would count the attempt as a broken handshake
+        if kinds.facts_of(self._node.kind).ban:  # it would count the attempt as a broken handshake
             return False
         return not self.worked or not (self._in_run or self._node.connection.tls)
 
     def _try_tls(self, check_began: float) -> "asyncio.Task[Handshake]":
-        """A node that should speak TLS gets most of the check's time: on a busy host, a short silence proves nothing."""
+        """Starts a test handshake, unless there is a recent one, and returns its task.
+
+        A node that should speak TLS gets most of the check's time: on a busy host, a short silence proves nothing.
+        """
         now = time.monotonic()
         if self._handshake is None or now - self._handshake_at > HANDSHAKE_INTERVAL:
             if self._node.connection.tls:
@@ -146,8 +151,8 @@ class CheckedSession(Session):
             self._handshake.cancel()
         self._handshake = None
 
-    async def _permit(self) -> None:
-        """Raises reach.Forbidden. Clients of other projects do not ask `reach` themselves."""
+    async def _check_address_allowed(self) -> None:
+        """Raises reach.Forbidden for a forbidden address, since third-party clients don't check that."""
         host, port = self._node.host, self._node.port
         if self._node.absent:
             await reach.resolve(host, port)  # raises; such a client would quote our placeholder for the host
@@ -168,7 +173,7 @@ class CheckedSession(Session):
 
 
 def _was_closed(reading: Reading) -> bool:
-    """Whether the node ended the connection. libpq, gRPC, asyncmy, httpx and plug-ins tell that only in words."""
+    """Returns whether the node ended the connection. Many client libraries tell that only in words."""
     if reading.why is not Status.CONNECTION:
         return False
     if (cause := cause_of(reading.error)) is not Cause.OTHER:

@@ -9,7 +9,7 @@ from engine.wire import Lost
 
 
 async def get(node: Node, path: str) -> Any:
-    """Raises WireError, or ValueError if the page is not JSON."""
+    """Returns a node's page as parsed JSON. Raises WireError, or ValueError if it is not JSON."""
     async with http_pool(node, 1) as pool:
         answer = await pool.request("GET", path, headers=node.connection.request_headers())
     if answer.status != 200:

@@ -48,12 +48,12 @@ class Condition(NamedTuple):
 
 
 def condition(text: str) -> Condition:
-    """Raises ValueError unless the text is one comparison. `a < b` becomes `(a) - (b) < 0`."""
+    """Parses one comparison, and turns `a < b` into `(a) - (b) < 0`. Raises ValueError otherwise."""
     text = _TEXT_OR_COMMENT.sub(lambda found: "" if found[0].startswith("#") else found[0], text).strip()
-    found = _outermost(text)
+    found = _top_level_operators(text)
     while not found and text.startswith("(") and text.endswith(")"):
         text = text[1:-1].strip()
-        found = _outermost(text)
+        found = _top_level_operators(text)
     if any(token[0] not in COMPARISONS for token in found) or len(found) > 1:
         raise ValueError("Enter one comparison. For several conditions, add a probe for each.")
     if not found:
@@ -70,27 +70,27 @@ def condition(text: str) -> Condition:
 
 
 def selectors(query: str) -> list[str]:
-    """The series that a query reads, without ranges and offsets."""
-    found = (token for token in _SELECTOR.finditer(_masked(query)) if token["selector"])
+    """Returns the series that a query reads, without ranges and offsets."""
+    found = (token for token in _SELECTOR.finditer(_blank_strings_and_comments(query)) if token["selector"])
     return list(dict.fromkeys(query[token.start() : token.end()] for token in found))
 
 
 def age_query(query: str) -> str:
-    """A query for the seconds within which each target of `query` was scraped. While it has no series, all count."""
+    """Returns a query for the age of the oldest scrape behind `query`. Without series, all targets count."""
     ages = [
         f'label_replace({_AGE.format(one)}, "n", "{n}", "", "")' for n, one in enumerate(selectors(query))
     ]
     return f"max({' or '.join(ages)}) or {_AGE.format('up')}" if ages else ""
 
 
-def _masked(text: str) -> str:
+def _blank_strings_and_comments(text: str) -> str:
     return _TEXT_OR_COMMENT.sub(lambda found: " " * len(found[0]), text)
 
 
-def _outermost(text: str) -> list[re.Match[str]]:
-    """The comparisons and set operators outside all brackets and quotes."""
+def _top_level_operators(text: str) -> list[re.Match[str]]:
+    """Returns the comparisons and set operators outside all brackets and quotes."""
     found, depth = [], 0
-    for token in _TOKEN.finditer(_masked(text)):
+    for token in _TOKEN.finditer(_blank_strings_and_comments(text)):
         if token[0] in "([{":
             depth += 1
         elif token[0] in ")]}":

@@ -15,8 +15,8 @@ _TIMEOUT = re.compile(rb"(\d{1,8})([HMSmun])")
 _SECONDS = {b"H": 3600.0, b"M": 60.0, b"S": 1.0, b"m": 1e-3, b"u": 1e-6, b"n": 1e-9}
 
 
-def named(fields: Fields) -> Named | None:
-    """Returns None for any other request. A method's path has no values, so its name is whole."""
+def name_request(fields: Fields) -> Named | None:
+    """Returns the name of a gRPC request, or None for any other. A method's path has no values to remove."""
     own = dict(fields)
     path = own.get(b":path", b"").decode("latin-1")
     is_grpc = re.match(rb"application/grpc($|[+;])", own.get(b"content-type", b""))
@@ -42,8 +42,8 @@ def code_for(status: int) -> int:
     return RESOURCE_EXHAUSTED if status == HTTPStatus.TOO_MANY_REQUESTS else UNAVAILABLE
 
 
-def error(code: int, message: bytes = INJECTED) -> Fields:
-    """Returns the whole response. `message` must be percent-encoded."""
+def error_response(code: int, message: bytes = INJECTED) -> Fields:
+    """Returns the headers that make up a whole gRPC error response. `message` must be percent-encoded."""
     return [
         (b":status", b"200"),
         (b"content-type", b"application/grpc"),

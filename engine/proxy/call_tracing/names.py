@@ -55,7 +55,9 @@ class Refusal(NamedTuple):
 
 
 class Named(NamedTuple):
-    """`name` is empty where the bytes are not readable. Without a `refusal`, no server error is injected."""
+    """What is known of an exchange. `name` is empty if its bytes are unreadable. Without a `refusal`, no server error is
+    injected.
+    """
 
     name: str = ""
     protocol: str = ""
@@ -66,7 +68,7 @@ class Named(NamedTuple):
 
 
 def without_values(text: str, separators: str) -> str:
-    """`session:?` for `session:8f3a`. Only plain words stay."""
+    """Replaces each part that is not a plain word by `?`, so `session:8f3a` becomes `session:?`."""
     parts = re.split(f"([{separators}]+)", text[: 4 * MAX_NAME])
     kept = "".join(
         part if i % 2 or not part or _WORD.fullmatch(part) else ANY for i, part in enumerate(parts)
@@ -75,7 +77,7 @@ def without_values(text: str, separators: str) -> str:
 
 
 def of_request(method: str, target: str) -> Named:
-    """Of HTTP/1 or HTTP/2. The query and the host of a proxy request are left out."""
+    """Names an HTTP/1 or HTTP/2 request by its method and path, without values, query and host."""
     path = re.sub(r"^\w+://[^/]*", "", re.split("[?#;]", target, maxsplit=1)[0])
     return Named(
         f"{method[:12]} {without_values(path, '/') or '/'}", "http", method not in ("GET", "HEAD", "OPTIONS")
@@ -85,11 +87,11 @@ def of_request(method: str, target: str) -> Named:
 def of_sql(sql: str) -> list[tuple[str, bool]]:
     """Returns the name of each statement, and whether it writes."""
     statements = _LOCK_CLAUSE.sub(" ", _LITERAL.sub(" ", sql[:MAX_SQL])).split(";")
-    return [_statement(verb[1].upper(), text) for text in statements if (verb := _VERB.match(text))]
+    return [_name_statement(verb[1].upper(), text) for text in statements if (verb := _VERB.match(text))]
 
 
 def before_failure(sql: bytes) -> bytes:
-    """`BEGIN;` for `BEGIN; INSERT …`: the statements that have run when the first one that can fail does."""
+    """Returns the statements before the first one that can fail: `BEGIN;` for `BEGIN; INSERT …`."""
     text, at = _LITERAL.sub(lambda found: " " * len(found[0]), sql[:MAX_SQL].decode("latin-1")), 0
     for statement in text.split(";")[:-1]:
         if (verb := _VERB.match(statement)) and verb[1].upper() not in TRANSACTION:
@@ -98,7 +100,7 @@ def before_failure(sql: bytes) -> bytes:
     return sql[:at]
 
 
-def _statement(verb: str, text: str) -> tuple[str, bool]:
+def _name_statement(verb: str, text: str) -> tuple[str, bool]:
     if verb in (*_PREPOSITIONS, "WITH") and (writes := _WRITE.findall(text)):
         *verbs, table = writes[-1] if verb == "WITH" else writes[0]
         verb = "".join(verbs).upper()
@@ -110,11 +112,11 @@ def _statement(verb: str, text: str) -> tuple[str, bool]:
 
 
 def _table(name: str) -> str:
-    """Partitions and tables of tenants have numbers."""
+    """Replaces long numbers in a table's name, as those of partitions and tenants, by `?`."""
     return re.sub(r"\d{3,}", ANY, name)
 
 
-def joined(names: Iterable[str]) -> str:
+def join_names(names: Iterable[str]) -> str:
     different = list(dict.fromkeys(names))
     if len(different) > MAX_PARTS:
         different = [*different[:MAX_PARTS], "…"]

@@ -24,4 +24,4 @@ class Protocol(ABC):
         """Names the exchange that begins with `data`. Returns None for a login or a preparation, which is no call."""
 
     def answered(self, data: bytes) -> None:  # noqa: B027 - most protocols need no answer
-        """Gets the start of the answer."""
+        """Receives the start of the server's answer, for protocols whose state depends on it."""

@@ -44,12 +44,12 @@ class Reader:
         if goes_on or not (heads or (self._protocol and not self.is_encrypted)):
             self._spoke = now if goes_on else 0  # a login, a handshake or a body begins no exchange
             return None
-        named = Named(unread=ENCRYPTED) if self.is_encrypted else self._read(data)
+        named = Named(unread=ENCRYPTED) if self.is_encrypted else self._name_exchange(data)
         is_preface = named and self._protocol and self._protocol.sends_prefaces and not named.refusal
         self._spoke = now if named and not is_preface else 0
         return named
 
-    def _read(self, data: bytes) -> Named | None:
+    def _name_exchange(self, data: bytes) -> Named | None:
         self._protocol = self._protocol or next(
             (kind() for kind in _list_protocols() if kind.begins(data)), None
         )
@@ -59,7 +59,7 @@ class Reader:
             return Named()
 
     def received(self, data: bytes) -> bool:
-        """Whether this data of the dependency belongs to an answer."""
+        """Reads data from the server, and returns whether it belongs to an answer."""
         if data == _AMQP_HEARTBEAT or not self._calls.received(data):
             return False
         self._spoke = 0

@@ -19,7 +19,7 @@ class Smtp(Protocol):
         return bool(re.match(rb"(?i)(?:(?:EHLO|HELO) \S+|MAIL FROM:.*)\r\n", data))
 
     def read(self, data: bytes) -> Named | None:
-        """The lines of a login and STARTTLS have no verb of these, and are no calls."""
+        """Names an SMTP command or message. Returns None for the lines of a login and STARTTLS, which are no calls."""
         verb = found[1].decode().upper() if (found := _VERB.match(data)) else ""
         if self._awaits_message or verb == "BDAT":
             # Only a close keeps the server from sending the mail.

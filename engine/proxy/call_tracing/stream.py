@@ -14,7 +14,7 @@ from engine.target.disturbances import REQUEST_LOST, RESPONSE_CUT, RESPONSE_LOST
 
 
 class TracedStream:
-    """`note_cut` gets what a cut has met."""
+    """Traces one HTTP/2 request, and fails it if the fault aims at it. `note_cut` is told what a cut has met."""
 
     def __init__(
         self,
@@ -29,7 +29,9 @@ class TracedStream:
         method, path = (
             dict(request.fields).get(name, b"").decode("latin-1") for name in (b":method", b":path")
         )
-        self._named = grpc.named(request.fields) or of_request(method, path)._replace(refusal=Refusal())
+        self._named = grpc.name_request(request.fields) or of_request(method, path)._replace(
+            refusal=Refusal()
+        )
         self._is_grpc = self._named.protocol == grpc.PROTOCOL
         head = b"\n".join(value for _, value in request.fields)
         self._exchange = self._tracer.add(self._named, head, loop.now)
@@ -37,7 +39,7 @@ class TracedStream:
             self._exchange["deadline"] = grpc.deadline(request.fields)
         self._awaits_body = not request.ends and self._tracer.awaits_mark(self._exchange)
         self._aim = None if self._awaits_body else self._tracer.pick(self._exchange, self._named)
-        session.watch(request, self._sent_body, self._answered)
+        session.watch(request, self._on_request_body, self._on_answer)
 
     @property
     def may_fail(self) -> bool:
@@ -50,14 +52,14 @@ class TracedStream:
         else:
             self._session.hold(self._request, BODY_TIMEOUT, self)
 
-    def _sent_body(self, data: bytes) -> None:
+    def _on_request_body(self, data: bytes) -> None:
         self._tracer.find_marks(self._exchange, data)
         if self._awaits_body and self._session.holds(self._request):
             if aim := self._tracer.pick(self._exchange, self._named):
                 self._fail(aim)
             self._loop.soon(lambda: self._session.release(self))  # after the frames that came before it
 
-    def _answered(self, has_body: bool) -> None:
+    def _on_answer(self, has_body: bool) -> None:
         self._exchange["ended"] = self._loop.now
         if self._is_grpc:  # an error has no message
             self._exchange["is_ok"] = has_body
@@ -65,9 +67,9 @@ class TracedStream:
     def _fail(self, aim: Aim) -> None:
         session, request, by = self._session, self._request, self._toxic.name
         if aim["how"] == RESPONSE_CUT:
-            cuts.cut_stream(self._loop, session, request, by, begin=self._note_hit, report=self._cut)
+            cuts.cut_stream(self._loop, session, request, by, begin=self._note_hit, report=self._on_cut)
         elif aim["how"] == RESPONSE_LOST:
-            session.lose(request, by, self._lost)
+            session.lose(request, by, self._on_answer_lost)
         elif aim["how"] == REQUEST_LOST:
             self._note_hit()
             session.reset(request)
@@ -79,19 +81,21 @@ class TracedStream:
         request = self._request
         if self._is_grpc:
             self._exchange["status"] = code = grpc.code_for(status)
-            self._session.answer(request, grpc.error(code))
+            self._session.answer(request, grpc.error_response(code))
         else:
             self._exchange["status"] = http_errors.status_for(status, request.fields)
             self._session.answer(request, *http_errors.of_http2(status, request.fields))
 
-    def _lost(self) -> None:
-        """A gRPC client reports a broken connection as UNAVAILABLE, which is the code that callers retry."""
+    def _on_answer_lost(self) -> None:
+        """Resets the stream whose answer was dropped. A gRPC caller gets UNAVAILABLE, as for a broken connection, which
+        callers retry.
+        """
         self._note_hit()
         self._session.reset_lost(
-            self._request.stream, grpc.error(grpc.UNAVAILABLE) if self._is_grpc else None
+            self._request.stream, grpc.error_response(grpc.UNAVAILABLE) if self._is_grpc else None
         )
 
-    def _cut(self, what: str) -> None:
+    def _on_cut(self, what: str) -> None:
         self._note_cut(self._exchange, what)
 
     def _note_hit(self) -> None:

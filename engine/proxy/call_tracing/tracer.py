@@ -48,7 +48,9 @@ class TraceOrder(TypedDict, total=False):
 
 
 class Tracer:
-    """Without an order, it fails a `share` of the exchanges called `call`, or of all if that is empty."""
+    """Records exchanges and picks those to fail. Without an order, it fails a `share` of those called `call`, or of all
+    if that is empty.
+    """
 
     def __init__(self, call: str, how: str, status: int, share: float) -> None:
         self._usual: Aim = {
@@ -66,6 +68,7 @@ class Tracer:
         self._exchanges: deque[Exchange] = deque(maxlen=MAX_EXCHANGES)
 
     def follow(self, order: TraceOrder) -> list[Exchange]:
+        """Takes the aim of an order, if it has one, and returns the exchanges that began since its time."""
         if "aim" in order:
             self._aim, self._mark = order["aim"], order.get("mark", "").encode()
             self._trace_id = order.get("trace_id", "").encode()
@@ -94,7 +97,9 @@ class Tracer:
         return exchange
 
     def find_marks(self, exchange: Exchange, data: bytes) -> None:
-        """The id of the trace also shows in the headers of B3 and Jaeger, and in a comment of SQL."""
+        """Marks the exchange if `data` has the pass's mark or trace id. That id also shows in B3 and Jaeger headers, and
+        in SQL comments.
+        """
         if self._trace_id and self._trace_id in data:
             exchange["marked"] = exchange["has_trace"] = True
         elif self._mark and self._mark in data:
@@ -106,7 +111,7 @@ class Tracer:
         return bool(aim and aim["marked"] and aim["name"] == exchange["name"] and not exchange["marked"])
 
     def pick(self, exchange: Exchange, named: Named) -> Aim | None:
-        """Returns how the exchange is to fail. To be called once for each."""
+        """Returns how the exchange is to fail, or None. Call it only once for each exchange, since it counts."""
         if self._share and self._usual["name"] in ("", named.name, named.former):
             return self._usual if random.random() < self._share else None
         aim = self._aim

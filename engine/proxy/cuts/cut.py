@@ -13,7 +13,7 @@ PAUSE = 0.1  # seconds between a stream's last event and the close: Node.js drop
 
 
 class Cut:
-    """`close` is called once, with BODY or STREAM."""
+    """Passes on about half of a response's body, and then calls `close` once, with BODY or STREAM."""
 
     def __init__(
         self, loop: Loop, events: Events, send: Callable[[bytes], None], close: Callable[[str], None]
@@ -26,6 +26,7 @@ class Cut:
         self._is_over = False
 
     def take(self, data: bytes) -> None:
+        """Takes more of the body, and passes on what lies before its middle."""
         if self._is_over or not data:
             return
         self._body += data[: MAX_BODY - len(self._body)]
@@ -35,14 +36,14 @@ class Cut:
             return self.end()
         if self._timer is None:
             self._timer = self._loop.after(PATIENCE, self._give_up)
-        self._send_to(self._border())
+        self._send_to(self._middle_boundary())
 
     def end(self) -> None:
-        """To be called at the end of the body."""
+        """Sends the rest of the first half once the body has ended, and schedules the close."""
         if self._is_over:
             return
         self.stop()
-        self._send_to(self._border() or len(self._body) // 2)
+        self._send_to(self._middle_boundary() or len(self._body) // 2)
         has_parts = len(self._events.ends) > 1 or len(self._pieces) > 1
         what = STREAM if has_parts and not self._events.is_document else BODY
         self._timer = self._loop.after(PAUSE if what == STREAM else 0, lambda: self._finish(what))
@@ -52,14 +53,14 @@ class Cut:
         self._close(what)
 
     def _give_up(self) -> None:
-        """A stream that stays open has not sent its last event."""
+        """Ends the cut of a stream that stays open, after its first event. It waits on if no event has come yet."""
         if self._events.awaits_first:
             self._timer = None
             return
         self._send_to(next(iter(self._events.ends), 0))
         self.end()
 
-    def _border(self) -> int:
+    def _middle_boundary(self) -> int:
         """The end of an event or a piece near the middle; 0 where there is none."""
         if len(ends := self._events.ends) > 1:
             return ends[len(ends) // 2 - 1]

@@ -11,7 +11,7 @@ _JSON_LINE = re.compile(rb"\x1e?\{.*\}", re.DOTALL)
 
 
 class Events:
-    """Of bytes that can't be read, and so have none."""
+    """Finds where the events of a body end. This base finds none, as for bytes that can't be read."""
 
     def __init__(self) -> None:
         self.ends: list[int] = []  # offsets in the body as it is sent
@@ -19,7 +19,7 @@ class Events:
         self.awaits_first = False  # it is a stream that has sent only keep-alives
 
     def find(self, body: bytearray) -> None:
-        """To be called whenever the body has grown."""
+        """Adds the ends of new events to `ends`. Call it whenever the body has grown."""
 
 
 class Messages(Events):

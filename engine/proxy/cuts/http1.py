@@ -18,7 +18,9 @@ _BODILESS = re.compile(rb"\s*HTTP/\S+ +(?:101|204|304)")
 
 
 class Response:
-    """Calls `begin` when a body follows the head. A response without one passes whole, and `close` gets NO_BODY."""
+    """Cuts one response, and calls `begin` when its body starts. One without a body passes whole, and `close` gets
+    NO_BODY.
+    """
 
     def __init__(
         self,
@@ -83,7 +85,7 @@ class Response:
         return None
 
     def end(self) -> None:
-        """To be called when the server closes."""
+        """Finishes the cut when the server closes, or passes on an incomplete head."""
         if self._cut:
             return self._cut.end()
         self._send(self._rest)
@@ -95,5 +97,5 @@ class Response:
 
 
 def _send_chunk(send: Callable[[bytes], None], data: bytes) -> None:
-    """Some clients pass on only whole chunks, so a part of one becomes a chunk of its own."""
+    """Sends the data as a whole chunk of its own, since some clients pass on only whole chunks."""
     send(b"%x\r\n%s\r\n" % (len(data), data))

@@ -19,17 +19,19 @@ def cut_stream(
     begin: Callable[[], None],
     report: Callable[[str], None],
 ) -> None:
-    """Calls `begin` with the first data, and `report` with what was cut. `by` is the name of the toxic."""
+    """Cuts the answer to an HTTP/2 request. It calls `begin` at the first data, and `report` with what was cut. `by`
+    names the toxic.
+    """
     has_body = False
 
-    def received(data: bytes) -> None:
+    def on_data(data: bytes) -> None:
         nonlocal has_body
         if not has_body:
             has_body = True
             begin()
         cut.take(data)
 
-    def ended() -> None:
+    def on_end() -> None:
         cut.end() if has_body else report(NO_BODY)
 
     def close(what: str) -> None:
@@ -38,4 +40,4 @@ def cut_stream(
 
     is_grpc = dict(request.fields).get(b"content-type", b"").startswith(b"application/grpc")
     cut = Cut(loop, Messages() if is_grpc else Lines(), partial(session.pass_data, request.stream), close)
-    session.cut(request, by, received, ended)
+    session.cut(request, by, on_data, on_end)

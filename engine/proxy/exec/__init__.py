@@ -20,7 +20,9 @@ from engine.errors import EngineError, Unreachable
 
 
 def address(relay: int) -> str:
-    """Of the socket for orders: an abstract one, so that it needs no state directory and ends with the relay."""
+    """Returns the address of a relay's socket for orders. It is abstract, so it needs no state directory and ends with
+    the relay.
+    """
     return f"\0chaosboard exec {relay}"
 
 
@@ -31,7 +33,7 @@ def peer(connection: socket.socket) -> tuple[int, int]:
 
 
 def call(relay: int, order: proxy.Order) -> proxy.Answer:
-    """The answer of the relay with this pid. Raises as `engine.proxy.call`."""
+    """Sends an order to the relay with this pid, and returns its answer. Raises what `engine.proxy.call` does."""
     answer: proxy.Answer | None = None
     try:
         with socket.socket(socket.AF_UNIX) as connection:

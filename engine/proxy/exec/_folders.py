@@ -9,7 +9,9 @@ from pathlib import Path
 
 
 def create(prefix: str, sign: str) -> Path:
-    """This process and its forks hold a lock on the folder. Removes those with the file `sign` that SIGKILL has left."""
+    """Creates a temporary folder that this process and its forks keep locked. It also removes unlocked ones with the file
+    `sign`, left by SIGKILL.
+    """
     folder = Path(tempfile.mkdtemp(prefix=prefix))
     fcntl.flock(os.open(folder, os.O_RDONLY), fcntl.LOCK_EX)
     folder.chmod(0o755)  # the command may change its user

@@ -34,9 +34,11 @@ _WITHOUT_PYTHONPATH = re.compile(
 
 
 def begin(command: Sequence[str], environ: dict[bytes, bytes]) -> Path | None:
-    """Adds the variables to `environ`, and returns the folder for questions. Never keeps the command from starting."""
+    """Adds the preloads' variables to `environ`, and returns the folder for questions, or None. It never keeps the
+    command from starting.
+    """
     with suppress(OSError):
-        if environ.get(SWITCH.encode()) != b"0" and (preloads := _readable()):
+        if environ.get(SWITCH.encode()) != b"0" and (preloads := _readable_preloads()):
             folder = _folders.create(waits.PREFIX, waits.ANSWERS)
             (folder / waits.ANSWERS).mkdir()
             (folder / waits.ANSWERS).chmod(0o1733)
@@ -50,11 +52,16 @@ def begin(command: Sequence[str], environ: dict[bytes, bytes]) -> Path | None:
 
 
 def reaches_python(environ: Mapping[str, str], script: str) -> bool:
-    """As far as `script` shows, which is the command with the text of its start scripts."""
+    """Returns whether Python will load the preload, as far as `script` shows: the command with the text of its start
+    scripts.
+    """
     return bool(re.match(_OURS, environ.get("PYTHONPATH", ""))) and not _WITHOUT_PYTHONPATH.search(script)
 
 
-def _readable() -> Path | None:
+def _readable_preloads() -> Path | None:
+    """Returns a folder of the preloads that the command can read, or None. Root may get a copy in /run, since its command
+    may change user.
+    """
     files = sorted(path for path in INSTALLED.iterdir() if path.is_file())
     is_public = all(path.stat().st_mode & stat.S_IXOTH for path in files[0].parents) and all(
         path.stat().st_mode & stat.S_IROTH for path in (INSTALLED, *files)

@@ -25,7 +25,7 @@ NO_PRELOAD = (
 
 
 def split(arguments: Sequence[str]) -> tuple[list[str], Sequence[str]]:
-    """Returns the hosts, and the arguments after them. Raises ValueError."""
+    """Takes the leading `--trust` options off the arguments, and returns their hosts and the rest. Raises ValueError."""
     hosts = []
     while arguments and (option := arguments[0].partition("="))[0] == OPTION:
         host, *arguments = [option[2], *arguments[1:]] if option[1] else arguments[1:] or ["--"]
@@ -36,7 +36,9 @@ def split(arguments: Sequence[str]) -> tuple[list[str], Sequence[str]]:
 
 
 def begin(hosts: Sequence[str], command: list[str], environ: dict[bytes, bytes]) -> tuple[Grant, Path]:
-    """Adds the variables to `environ` and Java's options to `command`. Prints what it can't do."""
+    """Makes the command trust a new CA for `hosts`, by changing `environ` and Java's options in `command`. It prints what
+    it can't do.
+    """
     from engine.proxy.trust import bundles
 
     for name in map(os.fsencode, bundles.VARIABLES):  # a restarted process has those of an earlier `exec`

@@ -59,7 +59,7 @@ class Carrier(Protocol):
 
 
 class Connects:
-    """Whatever is no TCP, or can't be taken over, is left to the kernel."""
+    """Takes over the command's TCP connect() calls. Any other, or one that it can't take over, is left to the kernel."""
 
     def __init__(self, loop: Loop, listener: seccomp.Listener, carrier: Carrier) -> None:
         self._loop = loop
@@ -82,8 +82,10 @@ class Connects:
         return None
 
     def _take_over(self, connect: seccomp.Connect) -> int:
-        """The error with which the call ends. With 0 the kernel goes on, and waits if the socket blocks."""
-        to = _destination(self._listener.address(connect))
+        """Routes one connect() through the relay, and returns the error with which the call ends. With 0, the kernel goes
+        on with it.
+        """
+        to = _parse_sockaddr(self._listener.address(connect))
         if to is None or os.readlink(f"/proc/{connect.thread}/ns/net") != self._network:
             return 0
         attempt = Attempt(*to, _lineage(connect.thread), self._loop.now)
@@ -145,11 +147,13 @@ class _Opening:
         return node.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) if error == errno.EINPROGRESS else error
 
     def _call_gate(self, theirs: socket.socket, host: str, port: int) -> bool:
-        """Whether their socket blocks. It is not kept: the command's close must be the last one."""
-        self._gate = self._undo.enter_context(self._at(host, port))
+        """Starts connecting the command's socket to a silent gate, and returns whether that socket blocks. It is not
+        kept: the command's close must be the last.
+        """
+        self._gate = self._undo.enter_context(self._bind_socket(host, port))
         ignore_packets(self._gate)
         self._gate.listen()
-        self._client = self._undo.enter_context(self._at(host, port))
+        self._client = self._undo.enter_context(self._bind_socket(host, port))
         flags = fcntl.fcntl(theirs, fcntl.F_GETFL)
         fcntl.fcntl(theirs, fcntl.F_SETFL, flags | os.O_NONBLOCK)
         error = theirs.connect_ex((host if theirs.family == self._attempt.family else _MAPPED + host, port))
@@ -161,7 +165,7 @@ class _Opening:
         self._inode = os.fstat(theirs.fileno()).st_ino
         return not flags & os.O_NONBLOCK
 
-    def _at(self, host: str, port: int) -> socket.socket:
+    def _bind_socket(self, host: str, port: int) -> socket.socket:
         made = socket.socket(self._attempt.family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
         made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
         made.bind((host, port))
@@ -182,13 +186,13 @@ class _Opening:
             self._carrier.carry(self._attempt, self._client, node)
 
     def _reset(self) -> None:
-        """Ends their attempt. If they have moved the socket, its next packet finds the gate closed."""
+        """Aborts the command's attempt to connect. If it has moved the socket, its next packet finds the gate closed."""
         with suppress(OSError), _socket_of(self._attempt.processes[0], self._file) as theirs:
             if os.fstat(theirs.fileno()).st_ino == self._inode:
                 theirs.shutdown(socket.SHUT_RDWR)
 
 
-def _destination(address: bytes) -> tuple[str, int] | None:
+def _parse_sockaddr(address: bytes) -> tuple[str, int] | None:
     """Host and port of a sockaddr; None for other families, and for an address that needs an interface."""
     family, port = int.from_bytes(address[:2], "little"), int.from_bytes(address[2:4], "big")
     if family == socket.AF_INET and len(address) >= 16:

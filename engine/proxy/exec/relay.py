@@ -136,16 +136,17 @@ class Relay(Link):
         return " ".join([own, *names, *map(str, attempt.processes)])
 
     def selected(self, order: Order) -> _Selection:
+        """Returns the connections that an order selects, and starts to follow the addresses of its destinations."""
         for name in order["to"]:
             if name not in self._names:
                 self._names[name] = set()
                 self._look_up(name, FIRST_LOOKUP)
         if not self._following:
             self._following = True
-            self._loop.after(LOOKUP_INTERVAL, self._follow)
+            self._loop.after(LOOKUP_INTERVAL, self._refresh_names)
         return _Selection(frozenset(order["to"]), order.get("pid", 0))
 
-    def _follow(self) -> None:
+    def _refresh_names(self) -> None:
         """Looks the names up again, as long as a fault or a meter needs them."""
         used = {name for each in self._selections() if isinstance(each, _Selection) for name in each.to}
         self._names = {name: addresses for name, addresses in self._names.items() if name in used}
@@ -153,24 +154,27 @@ class Relay(Link):
             self._look_up(name)
         self._following = bool(used)
         if used:
-            self._loop.after(LOOKUP_INTERVAL, self._follow)
+            self._loop.after(LOOKUP_INTERVAL, self._refresh_names)
 
     def _look_up(self, name: str, patience: float = 0.0) -> None:
-        """The relay stands still for at most `patience` seconds. A later answer is taken when it comes."""
+        """Resolves a name in a thread. The relay waits at most `patience` seconds, and takes a later answer when it
+        comes.
+        """
         if name in self._looking:
             return
         self._looking.add(name)
         lookup = self._lookups.submit(labels, name)
 
         def take() -> None:
-            self._found(name, lookup.result())
+            self._update_addresses(name, lookup.result())
 
         if wait([lookup], patience).done:
             take()
         else:
             lookup.add_done_callback(lambda _: self._loop.from_thread(take))
 
-    def _found(self, name: str, labels: set[str]) -> None:
+    def _update_addresses(self, name: str, labels: set[str]) -> None:
+        """Stores the new addresses of a name, and labels the open connections to them with it."""
         self._looking.discard(name)
         if not labels or name not in self._names:
             return
@@ -185,15 +189,15 @@ class Relay(Link):
         if changed:
             self.up.version += 1
             self.down.version += 1
-            self._changed()
+            self._schedule_update()
 
     # Orders
 
     def _respond(self, received: bytearray) -> tuple[bytes, bool] | None:
-        answer = json_line.answer(received, self._understand)
+        answer = json_line.answer(received, self._answer_line)
         return None if answer is None else (answer, True)
 
-    def _understand(self, line: bytes) -> Answer:
+    def _answer_line(self, line: bytes) -> Answer:
         try:
             return marks.answer(self._loop, self, json.loads(line))
         except (ValueError, KeyError, TypeError, AttributeError) as error:
@@ -214,7 +218,9 @@ class _OwnUser(socket.socket):
 
 
 def labels(name: str) -> set[str]:
-    """Not by `Resolver`, which would take the command's REDIS_URL for chaosboard's own. Nothing connects to these."""
+    """Resolves "host:port" to the labels of its addresses. It avoids `Resolver`, which would take the command's REDIS_URL
+    for chaosboard's own.
+    """
     try:
         host, port = split(name)
         return {
@@ -225,5 +231,5 @@ def labels(name: str) -> set[str]:
 
 
 def label(host: str, port: int) -> str:
-    """The same for both addresses of `localhost`."""
+    """Returns "host:port" for an address, with the same text for both addresses of `localhost`."""
     return f"127.0.0.1:{port}" if host in ("::1", "0.0.0.0", "::") else f"{host}:{port}"

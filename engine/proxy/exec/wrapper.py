@@ -63,15 +63,15 @@ def main(arguments: Sequence[str], link: MakeLink = relay.Relay) -> int:
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     listener = seccomp.Listener()
     to_relay, to_wrapper = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-    environ, lifeline = _environ(), os.pipe()
+    environ, lifeline = _original_environ(), os.pipe()
     questions = _preloading.begin(command, environ)
     grant, bundles = _trusting.begin(hosts, command, environ) if hosts else (None, None)
     folders = (bundles, questions)
-    _become(under_exec.WRAPPER)
+    _become_subreaper(under_exec.WRAPPER)
 
     def run_relay() -> None:
         to_relay.close()
-        _become(under_exec.RELAY)
+        _become_subreaper(under_exec.RELAY)
         _Relay(listener, to_wrapper, lifeline, grant, folders).run(
             lambda parent: _execute(command, environ, mask, parent), link
         )
@@ -81,8 +81,8 @@ def main(arguments: Sequence[str], link: MakeLink = relay.Relay) -> int:
     return _end_as(_Wrapper(listener, to_relay).run())
 
 
-def _environ() -> dict[bytes, bytes]:
-    """As this process got it: Python may have added to it since."""
+def _original_environ() -> dict[bytes, bytes]:
+    """Returns the environment with which this process started, without what Python has added since."""
     pairs = (entry.partition(b"=") for entry in Path("/proc/self/environ").read_bytes().split(b"\0"))
     environ = {name: value for name, equals, value in pairs if name and equals}
     if environ.get(b"LISTEN_PID") == b"%d" % os.getpid():  # socket activation
@@ -90,7 +90,7 @@ def _environ() -> dict[bytes, bytes]:
     return environ
 
 
-def _become(name: str) -> None:
+def _become_subreaper(name: str) -> None:
     seccomp.call("prctl", _SET_NAME, name.encode(), 0, 0, 0)
     seccomp.call("prctl", _SET_SUBREAPER, 1, 0, 0, 0)
 
@@ -109,11 +109,11 @@ def _fork(work: Callable[[], None]) -> int:
 def _execute(
     command: list[str], environ: dict[bytes, bytes], mask: set[int | signal.Signals], parent: socket.socket
 ) -> None:
-    """Becomes the command, when the relay has taken the listener out of this process."""
+    """Replaces this process with the command, once the relay has taken over the listener for its connect() calls."""
     try:
         parent.send(b"%d" % seccomp.intercept_connect())
     except OSError as error:
-        return _refuse(error)
+        return _print_intercept_error(error)
     if not parent.recv(1):
         return None
     for number in (signal.SIGPIPE, signal.SIGXFSZ):  # which Python ignores
@@ -131,7 +131,7 @@ def _execute(
         os._exit(NOT_FOUND if isinstance(error, FileNotFoundError) else CANNOT_RUN)
 
 
-def _tie(command: int, lifeline: tuple[int, int]) -> None:
+def _tie_to_lifeline(command: int, lifeline: tuple[int, int]) -> None:
     """Has the kernel kill the command when wrapper and relay are both dead: nothing would answer its connect().
 
     Only these two hold the pipe. The end that is closed first signals the owner of the other one.
@@ -142,12 +142,12 @@ def _tie(command: int, lifeline: tuple[int, int]) -> None:
         fcntl.fcntl(end, fcntl.F_SETFL, os.O_ASYNC)
 
 
-def _refuse(error: OSError) -> None:
+def _print_intercept_error(error: OSError) -> None:
     print(f"error: Can't intercept connections: {seccomp.explain(error)}", file=sys.stderr, flush=True)
 
 
 def _catch_signals() -> int:
-    """From now on, the number of each signal arrives in the pipe that is returned."""
+    """Catches the signals that are passed on, and returns a pipe in which their numbers arrive."""
     outlet, inlet = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
     signal.set_wakeup_fd(inlet, warn_on_full_buffer=False)
     for number in (*PASSED_ON, signal.SIGCHLD):
@@ -156,7 +156,7 @@ def _catch_signals() -> int:
     return outlet
 
 
-def _caught(outlet: int) -> list[int]:
+def _read_caught_signals(outlet: int) -> list[int]:
     try:
         return [number for number in os.read(outlet, 4096) if number != signal.SIGCHLD]
     except BlockingIOError:
@@ -164,7 +164,7 @@ def _caught(outlet: int) -> list[int]:
 
 
 def _reap(command: int) -> tuple[int | None, bool]:
-    """The command's status if it has just ended, and whether a child is left."""
+    """Reaps ended children. Returns the command's status if it is among them, and whether a child is left."""
     found = None
     try:
         while (ended := os.waitpid(-1, os.WNOHANG))[0]:
@@ -174,8 +174,8 @@ def _reap(command: int) -> tuple[int | None, bool]:
     return found, True
 
 
-def _let_go(*files: int) -> None:
-    """Closes what only the command is to hold, such as a socket that it was given, or these standard files."""
+def _release_files(*files: int) -> None:
+    """Points the standard files `files` at /dev/null, and closes all inherited ones, which only the command is to hold."""
     with open(os.devnull, "r+b") as nothing:
         for file in files:
             os.dup2(nothing.fileno(), file)
@@ -191,6 +191,7 @@ def _send_signal(pidfd: int, number: int) -> None:
 
 
 def _end_as(status: int) -> int:
+    """Kills this process with the signal that ended the command, or else returns the exit code to use."""
     code = os.waitstatus_to_exitcode(status)
     if code < 0:
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
@@ -206,7 +207,7 @@ class _Wrapper:
         self._relay = to_relay
 
     def run(self) -> int:
-        """The status of the command."""
+        """Passes signals on to the relay until the command ends, and returns its wait status."""
         message, files, _, _ = socket.recv_fds(self._relay, 32, 2)
         if not files:
             return CANNOT_RUN << 8
@@ -214,10 +215,10 @@ class _Wrapper:
         for file in files:
             os.set_inheritable(file, False)
         signals = _catch_signals()
-        _let_go(0, 1)
+        _release_files(0, 1)
         with contextlib.suppress(ConnectionError):
             while self._relay.fileno() not in select.select([self._relay.fileno(), signals], [], [])[0]:
-                numbers = _caught(signals)
+                numbers = _read_caught_signals(signals)
                 time.sleep(PASS_ON_AFTER)  # nothing tells whether a signal is on its way to the others
                 for number in numbers:
                     self._relay.send(bytes([number]))
@@ -225,10 +226,10 @@ class _Wrapper:
             if status := self._relay.recv(32):
                 select.select([self._relay], [], [], FLUSH_TIMEOUT)
                 return int(status)
-        return self._stand_in(int(message), pidfd, signals)
+        return self._replace_dead_relay(int(message), pidfd, signals)
 
-    def _stand_in(self, command: int, pidfd: int, signals: int) -> int:
-        """For a relay that has died: its children are those of this process now."""
+    def _replace_dead_relay(self, command: int, pidfd: int, signals: int) -> int:
+        """Lets connections go direct and passes signals on after the relay has died. Returns the command's wait status."""
         listener = self._listener
         listener.answer(listener.last())
         poll = select.poll()
@@ -237,13 +238,13 @@ class _Wrapper:
         while (reaped := _reap(command)) == (None, True):
             if dict(poll.poll()).get(listener.file, 0) & select.POLLIN and (connect := listener.receive()):
                 listener.answer(connect)
-            for number in _caught(signals):
+            for number in _read_caught_signals(signals):
                 _send_signal(pidfd, number)
         return signal.SIGKILL if reaped[0] is None else reaped[0]
 
 
 class _Relay:
-    """Lives as long as the command or a descendant of it, also after the wrapper."""
+    """The relay's process. It lives as long as the command or a descendant does, also after the wrapper."""
 
     def __init__(
         self,
@@ -274,39 +275,41 @@ class _Relay:
             self._pidfd = descriptors.of_process(self._command)
             self._listener.file = seccomp.copy_file(self._pidfd, int(number))
         except OSError as error:
-            return _refuse(error)
-        _tie(self._command, self._lifeline)
+            return _print_intercept_error(error)
+        _tie_to_lifeline(self._command, self._lifeline)
         loop = Loop()
         self._link = link(loop, self._listener, self._grant)
         socket.send_fds(self._wrapper, [b"%d" % self._command], [self._listener.file, self._pidfd])
         self._signals = _catch_signals()
-        loop.watch(self._signals, lambda mask: self._hear(), select.EPOLLIN)
-        loop.watch(self._wrapper.fileno(), lambda mask: self._pass_on(loop), select.EPOLLIN)
+        loop.watch(self._signals, lambda mask: self._handle_signals(), select.EPOLLIN)
+        loop.watch(self._wrapper.fileno(), lambda mask: self._forward_signal(loop), select.EPOLLIN)
         with to_command:
             to_command.send(b"1")
-        _let_go(0, 1)
+        _release_files(0, 1)
         return loop.run()
 
-    def _hear(self) -> None:
-        self._heard |= dict.fromkeys(_caught(self._signals), time.monotonic())
+    def _handle_signals(self) -> None:
+        self._heard |= dict.fromkeys(_read_caught_signals(self._signals), time.monotonic())
         status, children = _reap(self._command)
         if status is not None:
-            _let_go(2)
+            _release_files(2)
             with contextlib.suppress(OSError):
                 self._wrapper.send(b"%d" % status)
         if not children:
             _folders.remove(*self._folders)
             self._link.when_delivered(_exit)
 
-    def _pass_on(self, loop: Loop) -> None:
-        """A signal that came here too went to the whole group or unit, so that the command has it already."""
+    def _forward_signal(self, loop: Loop) -> None:
+        """Forwards a signal from the wrapper to the command, unless it also came here: then it went to the whole group or
+        unit.
+        """
         message = b""
         with contextlib.suppress(ConnectionError):
             message = self._wrapper.recv(1)
         if not message:  # only SIGKILL ends the wrapper before the command
             loop.forget(self._wrapper.fileno())
             return _send_signal(self._pidfd, signal.SIGKILL)
-        self._hear()
+        self._handle_signals()
         with contextlib.suppress(ProcessLookupError):
             heard = self._heard.pop(message[0], -SAME_SIGNAL)
             if time.monotonic() - heard > SAME_SIGNAL or os.getpgid(self._command) != os.getpgrp():

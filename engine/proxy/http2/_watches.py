@@ -7,7 +7,7 @@ from engine.proxy.http2.frames import Frame
 
 
 class Watches:
-    """Streams have the client's numbers."""
+    """The callbacks for the first data of requests and of their answers, by the client's stream numbers."""
 
     def __init__(self) -> None:
         self._sent: dict[int, list[Callable[[bytes], None]]] = {}

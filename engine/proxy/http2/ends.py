@@ -34,7 +34,7 @@ class _End(Stage):
         chain.insert(flow, self)
 
     def rest(self) -> bytes:
-        """Takes out the incomplete rest."""
+        """Returns and forgets the bytes of an incomplete frame."""
         rest, self._cutter.rest = self._cutter.rest, b""
         return rest
 
@@ -47,7 +47,7 @@ class _End(Stage):
         self.next.end()
 
     def stop(self) -> None:
-        """Also breaks the reference cycle with the session."""
+        """Stops the session, and breaks the reference cycle with it."""
         self._session.stop()
         del self._session
 

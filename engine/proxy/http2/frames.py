@@ -20,7 +20,7 @@ class Frame(NamedTuple):
     raw: bytes  # as received, with its header
 
     def on(self, stream: int) -> bytes:
-        """The bytes of the same frame on another stream."""
+        """Returns the bytes of this frame with another stream number."""
         if stream == self.stream:
             return self.raw
         return self.raw[:5] + stream.to_bytes(4, "big") + self.raw[HEAD:]
@@ -73,7 +73,7 @@ def headers(stream: int, block: bytes, ended: bool) -> bytes:
 
 
 def content(frame: Frame) -> bytes:
-    """Of a DATA frame, without its padding."""
+    """Returns the payload of a DATA frame, without its padding."""
     raw = frame.raw
     return raw[HEAD + 1 : len(raw) - raw[HEAD]] if frame.flags & PADDED and len(raw) > HEAD else raw[HEAD:]
 
@@ -92,14 +92,14 @@ def reset(stream: int, code: int) -> bytes:
 
 
 def window(size: int) -> bytes:
-    """Allows `size` more bytes on the whole connection; b"" for 0."""
+    """Returns a WINDOW_UPDATE frame that allows `size` more bytes on the connection, or b"" for 0."""
     return frames.WindowUpdateFrame(0, size).serialize() if size else b""
 
 
 def goaway(frame: Frame, last: int) -> bytes:
-    """The same frame, with another last stream."""
+    """Returns the bytes of a GOAWAY frame with another last stream."""
     return frame.raw[:HEAD] + last.to_bytes(4, "big") + frame.raw[HEAD + 4 :]
 
 
-def last_of(goaway: Frame) -> int:
+def last_stream_of(goaway: Frame) -> int:
     return int.from_bytes(goaway.raw[HEAD : HEAD + 4], "big") & _STREAM_BITS

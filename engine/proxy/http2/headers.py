@@ -25,7 +25,7 @@ class Reader:
         self._decoder.max_allowed_table_size = _MAX_TABLE
 
     def follow(self, block: bytes) -> None:
-        """Only updates the table for later blocks."""
+        """Updates the decoder's table for later blocks, and skips a block that can't change it."""
         if not _CHANGES_NO_TABLE(block):
             self.read(block)
 

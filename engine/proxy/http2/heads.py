@@ -19,7 +19,7 @@ class FrameHead(NamedTuple):
 
 
 class Heads:
-    """One direction. After bytes that are no frame, it begins again with the next data."""
+    """Reads the frame heads of one direction. After bytes that are no frame, it begins again with the next data."""
 
     def __init__(self) -> None:
         self._left = 0  # bytes of the current frame

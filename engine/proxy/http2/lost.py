@@ -40,35 +40,37 @@ class LostAnswers:
         self._block: list[Frame] = []
 
     def give_up(self, stream: int) -> None:
-        """To be called when the client or the proxy resets the stream."""
+        """Forgets a stream that the client or the proxy has reset, and gives the node back its held window."""
         self._to_node(frames.window(self.waiting.pop(stream).held))
         self._reset.append(stream)
 
     def from_node(self, frame: Frame, stream: int) -> bytes:
-        """The bytes for the client, whose number of the stream is `stream`. Raises as a malformed block does."""
+        """Returns what the client gets of a frame on its `stream`: nothing if the answer is dropped. Raises if it is
+        malformed.
+        """
         lost, drops = self.waiting.get(stream), stream in self.waiting or stream in self._reset
         if lost and lost.received:
             if frame.kind == frames.DATA and (lost.touched or frames.content(frame)):
                 lost.touched, lost.held = True, lost.held + len(frame.raw) - frames.HEAD
                 lost.received(frames.content(frame))
-                self._dropped(stream, frame.ends())
+                self._note_dropped_frame(stream, frame.ends())
                 return b""
             drops = lost.touched
             if frame.ends() and not drops:  # it has no body
-                self._dropped(stream, True)
+                self._note_dropped_frame(stream, True)
                 del self.waiting[stream]
         if frame.kind == frames.PUSH_PROMISE and (drops or self._table):
             raise ValueError("server push")
         if frame.kind in (frames.HEADERS, frames.CONTINUATION) and (drops or self._table):
-            return self._headers(frame, stream, drops)
+            return self._translate_headers(frame, stream, drops)
         if not drops or frame.kind == frames.WINDOW_UPDATE:  # which the rest of the request may wait for
             return frame.on(stream)
         if frame.kind == frames.DATA:  # bytes that the client does not see must not use up its window
             self._to_node(frames.window(len(frame.raw) - frames.HEAD))
-        self._dropped(stream, frame.kind == frames.DATA or frame.ends())
+        self._note_dropped_frame(stream, frame.kind == frames.DATA or frame.ends())
         return b""
 
-    def _headers(self, frame: Frame, stream: int, drops: bool) -> bytes:
+    def _translate_headers(self, frame: Frame, stream: int, drops: bool) -> bytes:
         self._block.append(frame)
         if sum(len(part.raw) for part in self._block) > headers.MAX_SIZE:
             raise ValueError("too long")
@@ -79,10 +81,10 @@ class LostAnswers:
         block = self._table.translate(b"".join(map(frames.fragment, parts)))
         if not drops:
             return frames.headers(stream, self._table.take_updates() + block, parts[0].ends())
-        self._dropped(stream, parts[0].ends())
+        self._note_dropped_frame(stream, parts[0].ends())
         return b""
 
-    def _dropped(self, stream: int, is_answer: bool) -> None:
+    def _note_dropped_frame(self, stream: int, is_answer: bool) -> None:
         if lost := self.waiting.get(stream):
             lost.touched = True
             if is_answer and (answered := lost.answered):
@@ -103,9 +105,13 @@ class FrozenTable:
         self._sizes: list[int] = []  # of the table, which the client has not heard of
 
     def take_updates(self) -> bytes:
-        """The smallest and the last size, to go before the next block."""
+        """Returns the table size updates to send before the next block: the smallest size and the last one."""
         sizes, self._sizes = self._sizes, []
-        return b"".join(_integer(0x20, size, 5) for size in sorted({min(sizes), sizes[-1]})) if sizes else b""
+        return (
+            b"".join(_encode_integer(0x20, size, 5) for size in sorted({min(sizes), sizes[-1]}))
+            if sizes
+            else b""
+        )
 
     def translate(self, block: bytes) -> bytes:
         made, at = [], 0
@@ -118,13 +124,13 @@ class FrozenTable:
                 continue
             name, value = self._entry(index)
             if not index:
-                name, at = _string(block, at)
+                name, at = _read_string(block, at)
             if bits != _INDEXED:
-                value, at = _string(block, at)
+                value, at = _read_string(block, at)
             if bits == _ADDED_LITERAL:
                 self._entries.appendleft((name, value))
                 self._added += 1
-            made.append(_field(name, value))
+            made.append(_encode_field(name, value))
         return b"".join(made)
 
     def _entry(self, index: int) -> tuple[int | bytes, bytes]:
@@ -138,19 +144,19 @@ class FrozenTable:
         return self._entries[index - STATIC - 1]
 
 
-def _field(name: int | bytes, value: bytes) -> bytes:
+def _encode_field(name: int | bytes, value: bytes) -> bytes:
     if isinstance(name, bytes):
         return b"\x10" + name + value
-    return _integer(0x10, name, 4) + value if value else _integer(0x80, name, 7)
+    return _encode_integer(0x10, name, 4) + value if value else _encode_integer(0x80, name, 7)
 
 
-def _integer(pattern: int, value: int, bits: int) -> bytes:
+def _encode_integer(pattern: int, value: int, bits: int) -> bytes:
     encoded = encode_integer(value, bits)
     encoded[0] |= pattern
     return bytes(encoded)
 
 
-def _string(block: bytes, at: int) -> tuple[bytes, int]:
+def _read_string(block: bytes, at: int) -> tuple[bytes, int]:
     """The string at `at` as it is encoded, with its length, and its end."""
     size, used = decode_integer(block[at : at + 8], 7)
     return block[at : at + used + size], at + used + size

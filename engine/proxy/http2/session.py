@@ -53,7 +53,7 @@ class Session:
     # From the client
 
     def from_client(self, frame: Frame) -> bytes:
-        """The bytes for the node; none if the frame waits or does not pass."""
+        """Returns the bytes that the node gets for a client's frame: none if it waits or is stopped."""
         try:
             return self._from_client(frame)
         except _MALFORMED:
@@ -68,7 +68,7 @@ class Session:
             self._block.append(frame)
             if sum(len(part.raw) for part in self._block) > headers.MAX_SIZE:
                 raise ValueError("too long")
-            return self._headers() if frame.flags & frames.END_HEADERS else b""
+            return self._finish_header_block() if frame.flags & frames.END_HEADERS else b""
         if frame.kind == frames.PREFACE and not frame.raw.startswith(b"PRI "):
             raise ValueError("no HTTP/2")
         self._watches.from_client(frame)
@@ -80,9 +80,9 @@ class Session:
             granted = int.from_bytes(frame.raw[frames.HEAD :], "big")
             kept, self._owed = min(granted, self._owed), max(0, self._owed - granted)
             return frames.window(granted - kept)
-        return self._on_stream(frame, self._streams) if frame.stream else frame.raw
+        return self._forward_frame(frame, self._streams) if frame.stream else frame.raw
 
-    def _headers(self) -> bytes:
+    def _finish_header_block(self) -> bytes:
         first, raw = self._block[0], b"".join(part.raw for part in self._block)
         fragment = b"".join(map(frames.fragment, self._block))
         opens = first.stream > self._latest
@@ -94,14 +94,14 @@ class Session:
         block = Block(first.stream, opens, first.ends(), self._reader.read(fragment))
         self._block, self._passes = [], True
         if opens:
-            self._judge(block, rules)
+            self._apply_rules(block, rules)
             self._latest = block.stream
         if self._streams is None:
             return raw
         self._updates += headers.updates(fragment)
-        return self._pass(block, self._streams) if self._passes else b""
+        return self._encode_for_node(block, self._streams) if self._passes else b""
 
-    def _judge(self, block: Block, rules: list[request_toxics.RequestStage]) -> None:
+    def _apply_rules(self, block: Block, rules: list[request_toxics.RequestStage]) -> None:
         fields = dict(block.fields)
         names = (b":method", b":path", b"content-type")
         head = Head(*(fields.get(name, b"").decode("latin-1") for name in names))
@@ -116,7 +116,7 @@ class Session:
                 rule.count()
                 rule.hit_stream(self, block)
 
-    def _pass(self, block: Block, streams: Streams) -> bytes:
+    def _encode_for_node(self, block: Block, streams: Streams) -> bytes:
         if block.stream in self._held:
             return self._hold_back(block, sum(len(name) + len(value) for name, value in block.fields))
         stream = streams.open(block.stream) if block.opens else streams.at_node(block.stream)
@@ -127,7 +127,7 @@ class Session:
         made, self._updates = self._updates + headers.write(block.fields), b""
         return frames.headers(stream, made, block.ends)
 
-    def _on_stream(self, frame: Frame, streams: Streams) -> bytes:
+    def _forward_frame(self, frame: Frame, streams: Streams) -> bytes:
         if frame.stream in self._held:
             if frame.kind == frames.RST_STREAM:
                 return self._drop_held(frame.stream)
@@ -173,7 +173,7 @@ class Session:
         return block.stream in self._held
 
     def watch(self, block: Block, sent: Callable[[bytes], None], answered: Callable[[bool], None]) -> None:
-        """`sent` gets the first data of the request before it passes. `answered` is told whether the answer has any."""
+        """Calls `sent` with the request's first data before that passes, and `answered` with whether the answer has data."""
         self._watches.add(block.stream, sent, answered)
 
     def release(self, by: object | None) -> None:
@@ -249,9 +249,9 @@ class Session:
         self._drop_held(stream)
         assert self._streams is not None
         passed = [
-            self._pass(part, self._streams)
+            self._encode_for_node(part, self._streams)
             if isinstance(part, Block)
-            else self._on_stream(part, self._streams)
+            else self._forward_frame(part, self._streams)
             for part in parts
         ]
         self.up.next.take(b"".join(passed))
@@ -268,7 +268,7 @@ class Session:
         if self._streams is None:
             return frame.raw
         if frame.kind == frames.GOAWAY:
-            last = frames.last_of(frame)
+            last = frames.last_stream_of(frame)
             return frame.raw if last >= 1 << 30 else frames.goaway(frame, self._streams.last_at_client(last))
         stream = self._streams.at_client(frame.stream)
         if frame.ends():
@@ -286,7 +286,7 @@ class Session:
         return self._whole
 
     def unparsed(self) -> tuple[bytes, bytes] | None:
-        """The incomplete frames from the client and from the node; None if the streams have new numbers."""
+        """Returns the incomplete frames from the client and from the node, or None if the streams were renumbered."""
         if self._streams is not None:
             return None
         block = b"" if self.lost else b"".join(part.raw for part in self._block)

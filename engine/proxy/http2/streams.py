@@ -51,7 +51,9 @@ class Streams:
         return max(numbers, default=min(last, self.base))
 
     def end(self, stream: int, by: str, at_once: bool) -> None:
-        """To be called when a side has ended the client's `stream`; `at_once` ends it for both sides."""
+        """Notes that one side has ended the client's `stream`, or both if `at_once`. The oldest ended streams are
+        forgotten.
+        """
         if stream not in self._at_node:
             return
         ended = self._ended.setdefault(stream, set())

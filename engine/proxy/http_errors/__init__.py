@@ -9,7 +9,7 @@ from engine.proxy.http_errors.providers import PROVIDERS, Provider
 
 
 def of_http1(status: int, request: bytes, retry_after: int = 0) -> bytes:
-    """The whole response to a request that begins with its head. It closes the connection."""
+    """Returns a whole HTTP/1 error response, which closes the connection. `request` begins with its head."""
     status, fields, body = _content(status, request, retry_after)
     if not body and status >= HTTPStatus.BAD_REQUEST:
         body = f"{_phrase(status)}\n".encode()  # without a body, some clients free a response that was leaked
@@ -20,6 +20,7 @@ def of_http1(status: int, request: bytes, retry_after: int = 0) -> bytes:
 
 
 def of_http2(status: int, request: Fields, retry_after: int = 0) -> tuple[Fields, bytes]:
+    """Returns the headers and the body of an HTTP/2 error response to the request."""
     status, fields, body = _content(status, request, retry_after)
     body = b"" if (b":method", b"HEAD") in request else body
     return [(b":status", b"%d" % status), (b"content-length", b"%d" % len(body)), *fields], body
@@ -32,6 +33,7 @@ def status_for(status: int, request: bytes | Fields) -> int:
 
 
 def _content(asked: int, request: bytes | Fields, retry_after: int) -> tuple[int, Fields, bytes]:
+    """Returns the status, the extra headers and the body of an error, in the format of the called API if that is known."""
     fields = [(b"retry-after", b"%d" % retry_after)] if retry_after > 0 else []
     status, provider = status_for(asked, request), _provider(request)
     if not provider or asked not in provider.bodies:

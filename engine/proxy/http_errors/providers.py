@@ -11,38 +11,46 @@ class Provider(NamedTuple):
     throttles_with: int = 429  # the status that it sends in place of 429
 
 
-def _of_s3(code: str) -> str:
+def _s3_error_body(code: str) -> str:
     return (
         '<?xml version="1.0" encoding="UTF-8"?>\n'
         f"<Error><Code>{code}</Code><Message>$message</Message><RequestId>chaosboard</RequestId></Error>"
     )
 
 
-def _json(**fields: str | None) -> str:
+def _json_error_body(**fields: str | None) -> str:
     return json.dumps({"error": {"message": "$message", **fields}})
 
 
 S3 = Provider(
     r"^authorization: .*/s3/aws4_request|%2fs3%2faws4_request|^(host|:authority): (.*\.)?s3[.-].*amazonaws\.com",
     "application/xml",
-    {429: _of_s3("SlowDown"), 500: _of_s3("InternalError"), 503: _of_s3("ServiceUnavailable")},
+    {
+        429: _s3_error_body("SlowDown"),
+        500: _s3_error_body("InternalError"),
+        503: _s3_error_body("ServiceUnavailable"),
+    },
     throttles_with=503,
 )
 STRIPE = Provider(
     r"^(host|:authority): api\.stripe\.com|^user-agent: stripe/",
     "application/json",
-    {429: _json(code="rate_limit", type="invalid_request_error")}
-    | dict.fromkeys((500, 502, 503, 504), _json(type="api_error")),
+    {429: _json_error_body(code="rate_limit", type="invalid_request_error")}
+    | dict.fromkeys((500, 502, 503, 504), _json_error_body(type="api_error")),
 )
 AZURE_OPENAI = Provider(
     r"^(host|:authority): .*\.openai\.azure\.com|^user-agent: (async)?azureopenai",
     "application/json",
-    {429: _json(code="429"), 500: _json(code="InternalServerError"), 503: _json(code="ServiceUnavailable")},
+    {
+        429: _json_error_body(code="429"),
+        500: _json_error_body(code="InternalServerError"),
+        503: _json_error_body(code="ServiceUnavailable"),
+    },
 )
 OPENAI = Provider(
     r"^(host|:authority): api\.openai\.com|^user-agent: (async)?openai",
     "application/json",
-    {429: _json(type="requests", param=None, code="rate_limit_exceeded")}
-    | dict.fromkeys((500, 503), _json(type="server_error", param=None, code=None)),
+    {429: _json_error_body(type="requests", param=None, code="rate_limit_exceeded")}
+    | dict.fromkeys((500, 503), _json_error_body(type="server_error", param=None, code=None)),
 )
 PROVIDERS = (S3, STRIPE, AZURE_OPENAI, OPENAI)

@@ -19,12 +19,12 @@ _STAMP = struct.Struct("qq")  # seconds and ns
 
 
 def enable(source: socket.socket) -> None:
-    """Asks for time stamps; a system without them sends none."""
+    """Asks the kernel to stamp the socket's incoming data with its time, where it can."""
     with contextlib.suppress(OSError):
         source.setsockopt(socket.SOL_SOCKET, _TIMESTAMPNS, 1)
 
 
-def arrived(ancillary: Sequence[tuple[int, int, Any]], default: int) -> int:
+def arrival_time(ancillary: Sequence[tuple[int, int, Any]], default: int) -> int:
     """The time of the stamp among the `ancillary` data, in monotonic nanoseconds; `default` if it has no credible stamp."""
     for level, kind, data in ancillary:
         if (level, kind) == (socket.SOL_SOCKET, _TIMESTAMPNS) and len(data) >= _STAMP.size:

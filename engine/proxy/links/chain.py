@@ -38,7 +38,7 @@ def refit(flow: StagedFlow) -> None:
         stage.release()
     if flow.connection.closed:
         return
-    _connect(flow, stages)
+    _link_stages(flow, stages)
     for stage in stages:
         if stage.toxic not in old:
             stage.start(next((other for other in gone if other.toxic is stage.toxic.before), None))
@@ -50,15 +50,15 @@ def refit(flow: StagedFlow) -> None:
 def insert(flow: StagedFlow, stage: Stage) -> None:
     """Adds a fixed stage, before those of the same `place`."""
     flow.stop_splicing()
-    _connect(flow, [stage, *flow.chain])
+    _link_stages(flow, [stage, *flow.chain])
 
 
 def remove(flow: StagedFlow, stage: Stage) -> None:
     """Takes out a fixed stage that holds no data."""
-    _connect(flow, [other for other in flow.chain if other is not stage])
+    _link_stages(flow, [other for other in flow.chain if other is not stage])
 
 
-def _connect(flow: StagedFlow, stages: list[Stage]) -> None:
+def _link_stages(flow: StagedFlow, stages: list[Stage]) -> None:
     stages = sorted(stages, key=lambda stage: stage.place)
     flow.chain = tuple(stages)
     sinks: list[Sink] = [*stages[1:], flow]

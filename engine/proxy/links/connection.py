@@ -78,7 +78,9 @@ class Connection:
         client.setblocking(False)
 
     def connect(self, addresses: list[Address]) -> None:
-        """Tries the addresses one after the other. If none answers, it resets the client's connection."""
+        """Connects to the node at the first of the addresses that answers. If none does, it resets the client's
+        connection.
+        """
         if self.closed:
             return
         if not addresses:
@@ -93,12 +95,12 @@ class Connection:
             return self._try_another()
         if result not in (0, errno.EINPROGRESS):
             return self._try_another()
-        return self.loop.watch(node.fileno(), self._connected)
+        return self.loop.watch(node.fileno(), self._on_connect_result)
 
     def adopt(self, node: socket.socket) -> None:
         """Goes on with a socket that is connected to the node already."""
         self.node = node
-        self.loop.watch(node.fileno(), self._connected)
+        self.loop.watch(node.fileno(), self._on_connect_result)
 
     def _try_another(self) -> None:
         if self.node is not None:
@@ -110,7 +112,7 @@ class Connection:
         else:
             self.connect(self._other_addresses)
 
-    def _connected(self, mask: int) -> None:
+    def _on_connect_result(self, mask: int) -> None:
         node = self.node
         assert node is not None
         if not mask & OUT:
@@ -124,8 +126,8 @@ class Connection:
         if self.tap is not None:
             self.loop.forget(self.client.fileno())
             self.tap.enter()
-        self.loop.rewatch(node.fileno(), self._node_begins)
-        self.loop.watch(self.client.fileno(), self._client_begins)
+        self.loop.rewatch(node.fileno(), self._on_first_node_data)
+        self.loop.watch(self.client.fileno(), self._on_first_client_data)
         for flow in self.flows():
             if flow.side.toxics:
                 flow.update_stages()
@@ -134,8 +136,8 @@ class Connection:
         self.up = Flow(self, self.link.up, self.client, node, self.loop)
         self.down = Flow(self, self.link.down, node, self.client, self.loop)
 
-    def _client_begins(self, mask: int) -> None:
-        """Peeks at the client's first bytes, by which HTTP/2 is known."""
+    def _on_first_client_data(self, mask: int) -> None:
+        """Peeks at the client's first bytes to recognize HTTP/2 or TLS, and then lets the data flow."""
         start = peek(self.client, len(http2.PREFACE)) if mask & IN_OR_OVER else b""
         if start:
             if http2.may_begin(start) and self.http2 is None:
@@ -145,13 +147,13 @@ class Connection:
             elif hello.begins(start) and (grant := self.link.grant()):
                 if not hello.is_whole(start := peek(self.client, hello.MAX_RECORD)) and not mask & OVER:
                     return
-                self._meet_tls(grant, start)
+                self._decrypt_if_needed(grant, start)
             if not self.closed:
                 self._start_flows()
         if self.up and self.down:
             self.up.listener(self.down)(mask)
 
-    def _meet_tls(self, grant: trust.Grant, greeting: bytes) -> None:
+    def _decrypt_if_needed(self, grant: trust.Grant, greeting: bytes) -> None:
         assert self.node
         with suppress(OSError):  # the node has reset the connection
             ends = [self.node.getpeername(), self.client.getsockname()]
@@ -159,17 +161,19 @@ class Connection:
                 name = first_packets.server_name(greeting) or host.removeprefix("::ffff:")
                 if trust.covers(grant.current, [f"[{name}]:{port}" if ":" in name else f"{name}:{port}"]):
                     self._trusted_host = self._trusted_host or name
-        if self.up and self.down and self._is_to_be_read():
+        if self.up and self.down and self._should_decrypt():
             from engine.proxy.trust.decryption import Decryption
 
             host, self._trusted_host, self._is_decrypted = self._trusted_host, "", True
             if self.tap:
-                self.tap.decrypted()
+                self.tap.note_decrypted()
             protocols = [name for name in hello.protocols(greeting) if name != "h2" or not grant.reads_all]
             Decryption((self.up, self.down), grant, (host, self.pid), protocols, self._follow_http2)
 
-    def _is_to_be_read(self) -> bool:
-        """Tells the toxics why not, if the caller has refused our certificate."""
+    def _should_decrypt(self) -> bool:
+        """Returns whether a toxic needs the plain text and the grant allows that. If the caller refused our certificate,
+        the toxics are told.
+        """
         if not self._trusted_host or not (grant := self.link.grant()) or not grant.current:
             return False
         toxics = (toxic for toxic in self.link.up.toxics if toxic.mark and toxic.applies_to(self.opener))
@@ -180,11 +184,11 @@ class Connection:
         return (bool(readers) or grant.reads_all) and not why
 
     def reopen_encrypted(self) -> None:
-        """Resets a connection that a new toxic can read only from its start."""
-        if not self.closed and self._is_to_be_read():
+        """Resets a TLS connection that a new toxic must decrypt, which works only from its start."""
+        if not self.closed and self._should_decrypt():
             self.abort()
 
-    def _node_begins(self, mask: int) -> None:
+    def _on_first_node_data(self, mask: int) -> None:
         start = peek(self.node, http2.FRAME_HEADER) if mask & IN_OR_OVER else b""
         if start:
             if http2.answers_first(start):
@@ -215,7 +219,9 @@ class Connection:
             self.down.finish_with(data)
 
     def state(self) -> succession.ConnectionState | None:
-        """For the next program of the proxy; None if it cannot be kept, because a fault has changed what passes."""
+        """Returns what the proxy's successor needs to take over this connection, or None if a fault has changed what
+        passes.
+        """
         state: succession.ConnectionState = {"client": self.client.fileno(), "began": self.began, "flows": []}
         if self.node is None or not self.flows():
             return state  # the next program connects to the node
@@ -235,21 +241,23 @@ class Connection:
         }
 
     def restore(self, state: succession.ConnectionState) -> None:
-        """Goes on where the program before has stopped."""
-        self.node = node = succession.take(state["node"])
+        """Takes over a connection from the state that the proxy's predecessor has left."""
+        self.node = node = succession.socket_from_descriptor(state["node"])
         self._make_flows(node)
         assert self.up
         assert self.down
         self.begun, self.unparsed = state["begun"], state["unparsed"]
         for flow, flow_state in zip((self.up, self.down), state["flows"], strict=True):
             flow.restore(flow_state)
-        self.loop.watch(node.fileno(), self.down.listener(self.up) if self.begun else self._node_begins)
         self.loop.watch(
-            self.client.fileno(), self.up.listener(self.down) if self.begun else self._client_begins
+            node.fileno(), self.down.listener(self.up) if self.begun else self._on_first_node_data
+        )
+        self.loop.watch(
+            self.client.fileno(), self.up.listener(self.down) if self.begun else self._on_first_client_data
         )
 
     def half_closed(self, flow: Flow) -> None:
-        """To be called when `flow` has passed on its end. After both ends the connection closes."""
+        """Notes that `flow` has passed on its end, and closes the connection once both directions have."""
         other = self.down if flow is self.up else self.up
         flow.done = True
         if other is not None and other.done:

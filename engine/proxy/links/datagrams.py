@@ -81,7 +81,7 @@ class Session:
         self._early: list[bytes] = []  # datagrams, while the name of the node is looked up
         self.up = DatagramFlow(self, link.up)
         self.down = DatagramFlow(self, link.down)
-        self._timer = loop.after(IDLE_TIMEOUT, self._check)
+        self._timer = loop.after(IDLE_TIMEOUT, self._close_if_idle)
         for flow in self.flows():
             flow.update_stages()
 
@@ -128,11 +128,11 @@ class Session:
     def flows(self) -> "tuple[DatagramFlow, ...]":
         return (self.up, self.down)
 
-    def _check(self) -> None:
+    def _close_if_idle(self) -> None:
         if not self._active:
             return self.close()
         self._active = False
-        self._timer = self.loop.after(IDLE_TIMEOUT, self._check)
+        self._timer = self.loop.after(IDLE_TIMEOUT, self._close_if_idle)
         return None
 
     def close(self) -> None:

@@ -113,7 +113,7 @@ class Flow:
                 return self.connection.abort()
             side.sent += sent
             if sent < size:
-                self._keep(bytes(_VIEW[sent:size]))
+                self._add_to_backlog(bytes(_VIEW[sent:size]))
                 self.unread = True
             elif size == READ_SIZE:
                 self._splice()
@@ -128,7 +128,7 @@ class Flow:
         if self.version != self.side.version:
             refit(self)
         if self.chain:
-            return self._read_through(over)
+            return self._read_into_chain(over)
         if self.stuck or self.ended:
             self.unread = True
             return None
@@ -145,7 +145,7 @@ class Flow:
             if not size:
                 return self.finish()
             side.received += size
-            if not self._pass(size):
+            if not self._send_buffer(size):
                 self.unread = True
                 return None
             if size == READ_SIZE:
@@ -153,7 +153,7 @@ class Flow:
             if not over:
                 return None
 
-    def _pass(self, size: int) -> bool:
+    def _send_buffer(self, size: int) -> bool:
         """Sends the first `size` bytes of the buffer. False if the sink did not take all of them."""
         try:
             sent = self._send(_VIEW[:size])
@@ -164,12 +164,12 @@ class Flow:
             return False
         self.side.sent += sent
         if sent < size:
-            self._keep(bytes(_VIEW[sent:size]))
+            self._add_to_backlog(bytes(_VIEW[sent:size]))
             return False
         return True
 
     def writable(self) -> None:
-        """To be called when the sink can take more."""
+        """Sends the backlog when the sink can take more, and then resumes reading."""
         if self.version != self.side.version:
             refit(self)
         if not self.stuck or self.held:
@@ -183,7 +183,7 @@ class Flow:
         if self.stuck or self.connection.closed:
             return
         if self._closing:
-            self._shut()
+            self._shut_down_sink()
         elif self.splice is not None:
             self._splice()
         else:
@@ -206,7 +206,7 @@ class Flow:
 
     # With toxics
 
-    def _read_through(self, over: int) -> None:
+    def _read_into_chain(self, over: int) -> None:
         loop = self.loop
         for _ in range(MAX_READS):
             if self.ended:
@@ -226,7 +226,7 @@ class Flow:
                 return self.finish()
             self.side.received += size
             now = loop.now
-            loop.now = arrival.arrived(ancillary, now)
+            loop.now = arrival.arrival_time(ancillary, now)
             self.chain[0].take(bytes(_VIEW[:size]))
             loop.now = now
             if self.connection.closed or (size < READ_SIZE and not over):
@@ -237,7 +237,7 @@ class Flow:
         return loop.soon(self.resume)
 
     def _hold(self) -> None:
-        """Leaves the data in the source. A cut has hit the connection if data waits there."""
+        """Leaves the data in the source during a cut, and counts the connection as hit if data waits there."""
         self.side.holding.add(self)
         has_data = bool(peek(self._source, 1))
         for stage in self.chain:
@@ -246,7 +246,7 @@ class Flow:
                 stage.count()
 
     def update_stages(self) -> None:
-        """To be called after a change of the side's toxics."""
+        """Rebuilds the chain of stages if the side's toxics have changed."""
         if self.version != self.side.version and not self.connection.closed:
             refit(self)
             if self.chain and not self._stamped and not self.connection.closed:
@@ -259,7 +259,7 @@ class Flow:
         if self.splice is not None:
             data, self.splice = self.splice.end(), None
             if data:
-                self._keep(data)
+                self._add_to_backlog(data)
                 self.loop.soon(self.writable)  # the sink may be writable already, which is not reported again
 
     # The end of the chain
@@ -267,7 +267,7 @@ class Flow:
     def take(self, data: bytes, first: bool = False) -> None:
         """Writes `data`, or keeps it for later: in front of the backlog if `first`, else behind it."""
         if self.stuck or self.connection.closed:
-            return self._keep(data)
+            return self._add_to_backlog(data)
         try:
             sent = self._send(data)
         except BlockingIOError:
@@ -276,10 +276,10 @@ class Flow:
             return self.connection.abort()
         self.side.sent += sent
         if sent < len(data):
-            self._keep(data[sent:], first)
+            self._add_to_backlog(data[sent:], first)
         return None
 
-    def _keep(self, data: bytes, first: bool = False) -> None:
+    def _add_to_backlog(self, data: bytes, first: bool = False) -> None:
         self.stuck = True
         if self._backlog is None:
             self._backlog = deque()
@@ -287,7 +287,7 @@ class Flow:
         self.backlog += len(data)
 
     def finish(self) -> None:
-        """To be called at the end of the source."""
+        """Passes the end of the source into the chain of stages."""
         self.ended = True
         if self.chain:
             self.chain[0].end()
@@ -310,13 +310,13 @@ class Flow:
             rest.end()
 
     def end(self) -> None:
-        """To be called when the end has passed the chain."""
+        """Shuts the sink down once the end has passed the chain, but only after the backlog."""
         if self.stuck or self._closing:
             self._closing = True
         else:
-            self._shut()
+            self._shut_down_sink()
 
-    def _shut(self) -> None:
+    def _shut_down_sink(self) -> None:
         self._closing = True
         try:
             self._sink.shutdown(socket.SHUT_WR)
@@ -327,7 +327,7 @@ class Flow:
     # Succession
 
     def state(self, unparsed: bytes) -> FlowState | None:
-        """What the next program must know to go on without toxics; `unparsed` comes behind the backlog.
+        """Returns what the proxy's successor needs to go on without toxics. `unparsed` comes behind the backlog.
 
         None if a toxic has ended the flow early.
         """
@@ -345,10 +345,10 @@ class Flow:
     def restore(self, state: FlowState) -> None:
         self.ended, self._closing, self.done = state["ended"], state["closing"], state["done"]
         if unsent := b64decode(state["unsent"]):
-            self._keep(unsent)
+            self._add_to_backlog(unsent)
 
     def clear(self) -> None:
-        """To be called when the connection is closed: drops all data and timers."""
+        """Drops all data and timers when the connection is closed."""
         for stage in self.chain:
             stage.stop()
         self.side.holding.discard(self)

@@ -65,7 +65,7 @@ class Link:
         self._hold_handshakes()
 
     def grant(self) -> trust.Grant | None:
-        return trust.stored()
+        return trust.stored_grant()
 
     def _open(self) -> socket.socket:
         return listen_on(self.listen)
@@ -191,7 +191,7 @@ class Link:
     # Succession
 
     def state(self) -> succession.LinkState:
-        """What the next program of the proxy must know of a link without toxics."""
+        """Returns what the proxy's successor needs to take over this link, which has no toxics."""
         assert self._listener is not None
         connections = [c.state() for c in self.connections if isinstance(c, Connection)]
         return {
@@ -202,12 +202,14 @@ class Link:
         }
 
     def restore(self, state: succession.LinkState) -> None:
-        """Goes on where the program before has stopped."""
-        self.start(succession.take(state["listener"]))
+        """Takes over the listener and the connections that the proxy's predecessor has left."""
+        self.start(succession.socket_from_descriptor(state["listener"]))
         self.began = state["began"]
         for connection_state in state["connections"]:
             file_limit.take(2)
-            connection = Connection(self, succession.take(connection_state["client"]), self._loop)
+            connection = Connection(
+                self, succession.socket_from_descriptor(connection_state["client"]), self._loop
+            )
             connection.began = connection_state["began"]
             if connection_state["flows"]:
                 self.connections.add(connection)
@@ -218,7 +220,7 @@ class Link:
     # Openers
 
     def tell_apart(self, members: Members) -> None:
-        """From now on, finds out which of these `members` opened a connection, too. Raises Refused if it cannot."""
+        """Makes the link identify which of these `members` opened each connection. Raises Refused if it can't."""
         if self._listener is None or self.protocol != "tcp":
             raise Refused(f"The link proxy can't tell which node sends traffic to {self.listen}.")
         older = {name: processes for name, processes in self.members.items() if name not in members}
@@ -235,7 +237,7 @@ class Link:
             connection.opener = connection.opener or opener or NOBODY
 
     def selected(self, order: Order) -> Container[str | None] | None:
-        """The openers whose connections the order is for; None means all. Raises ValueError."""
+        """Returns the openers whose connections the order is for, or None for all. Raises ValueError."""
         if "openers" not in order:
             return None
         if unknown := set(order["openers"]) - self.members.keys() - {NOBODY}:
@@ -286,24 +288,24 @@ class Link:
         return next((toxic for toxic in self.toxics() if toxic.name == name), None)
 
     def add(self, toxic: Toxic) -> None:
-        """Also applies to open connections."""
+        """Adds a toxic, which also applies to open connections."""
         if toxic.openers is not None:
             self._find_openers(self.connections)
         self.side(toxic.stream).add(toxic)
-        self._changed()
+        self._schedule_update()
 
     def replace(self, old: Toxic, new: Toxic) -> None:
         self.side(old.stream).replace(old, new)
-        self._changed()
+        self._schedule_update()
 
     def remove(self, *toxics: Toxic) -> None:
         for toxic in toxics:
             self.side(toxic.stream).remove(toxic)
         if toxics:
-            self._changed()
+            self._schedule_update()
 
-    def _changed(self) -> None:
-        """Updates all flows soon. One that receives data before then updates itself."""
+    def _schedule_update(self) -> None:
+        """Schedules an update of all flows after a change of toxics. One that receives data earlier updates itself."""
         self._loop.priority.update(self, bool(self.toxics()))
         self._hold_handshakes()
         if not self._updating:

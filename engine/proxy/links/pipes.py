@@ -11,7 +11,7 @@ MAX_IDLE = 32  # pipes
 
 
 class Pipe:
-    """`held` is the number of bytes in it."""
+    """A kernel pipe. `held` is the number of bytes in it."""
 
     __slots__ = ("held", "inlet", "outlet")
 
@@ -39,7 +39,7 @@ _idle: list[Pipe] = []
 
 
 def take() -> Pipe | None:
-    """None if no more files can be opened: the flow then copies its bytes."""
+    """Returns a pipe from the pool, or None if no more files can be opened: the flow then copies its bytes."""
     if _idle:
         return _idle.pop()
     if not file_limit.take(2):

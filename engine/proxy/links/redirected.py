@@ -60,7 +60,8 @@ def stand(
     *,
     forwarded: bool = False,
 ) -> None:
-    """As `serve`, but undisturbed until faults give their orders. It is ready when the clients have connected again.
+    """Redirects a container's `port` through a link for a whole run, undisturbed until faults give orders. It is ready
+    once the clients have reconnected.
 
     `moved` is called in this host's network. It returns the place of the container's new network, or "".
     """
@@ -128,7 +129,7 @@ class _Redirect:
         return tcp_resets.reset(self._port)
 
     def move(self, place: str) -> None:
-        """Follows a container that was started again, with the disturbances that are active."""
+        """Moves the redirect and its active disturbances into the network of a restarted container."""
         self.stop()
         with suppress(OSError):  # it has ended again, and will be followed to its next network
             self.enter(place)

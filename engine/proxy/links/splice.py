@@ -25,7 +25,7 @@ class Splice:
         self._source = source
         self._sink = sink
         self._active = True  # since the last check
-        flow.loop.after(IDLE_TIMEOUT, self._check)
+        flow.loop.after(IDLE_TIMEOUT, self._release_if_idle)
 
     def run(self) -> None:
         flow, pipe, source, sink = self._flow, self._pipe, self._source, self._sink
@@ -53,13 +53,13 @@ class Splice:
         flow.unread = True
         return flow.loop.soon(flow.resume)
 
-    def _check(self) -> None:
+    def _release_if_idle(self) -> None:
         """Gives the pipe back if nothing has passed since the last check."""
         if self._flow.splice is not self:
             return
         if self._active or self._pipe.held:
             self._active = False
-            self._flow.loop.after(IDLE_TIMEOUT, self._check)
+            self._flow.loop.after(IDLE_TIMEOUT, self._release_if_idle)
         else:
             self._flow.splice = None
             self.end()

@@ -20,7 +20,7 @@ class Resolver:
 
     def find(self, upstream: str, then: Callable[[list[Address]], None]) -> None:
         """Calls `then` with the addresses of "host:port", which are none if the host is not found."""
-        addresses = self._numeric.get(upstream) or self._read_number(upstream)
+        addresses = self._numeric.get(upstream) or self._parse_ip_address(upstream)
         if addresses:
             return then(addresses)
         if self._pool is None:
@@ -33,7 +33,7 @@ class Resolver:
         self._pool.submit(run)
         return None
 
-    def _read_number(self, upstream: str) -> list[Address]:
+    def _parse_ip_address(self, upstream: str) -> list[Address]:
         addresses = look_up(upstream, socket.AI_NUMERICHOST)
         if addresses:
             self._numeric[upstream] = addresses

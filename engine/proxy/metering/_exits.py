@@ -25,7 +25,9 @@ class Exits:
             return None
 
     def has_died(self, owner: processes.Identity, call_age: float) -> bool:
-        """`call_age` is the seconds since its call began."""
+        """Returns whether the caller's process has died, and did not just exit after a single call. `call_age` is the
+        seconds since its call began.
+        """
         if processes.status(owner) != "gone":
             return False
         age = (processes.ticks() - owner["started"]) / processes.TICKS_PER_SECOND

@@ -20,7 +20,7 @@ class Client(NamedTuple):
 
 
 def client_in(start: bytes) -> Client | None:
-    """Returns None while the first request is to come."""
+    """Returns what the first request of a connection shows of its gRPC client, or None until that has come."""
     for frame in frames.Cutter(len(PREFACE)).cut(start):
         if frame.kind == frames.HEADERS:
             with suppress(hpack.HPACKError, HyperframeError, ValueError):

@@ -49,12 +49,12 @@ class Calls:
         return self._reader is not None or self.tls is not None
 
     def sent(self, data: bytes, now: int) -> list[Head]:
-        """The calls that begin in this data of the caller; `now` is in nanoseconds."""
+        """Reads data from the caller, and returns the calls that begin in it. `now` is in nanoseconds."""
         if self._spoke is None or now - self._spoke > MAX_GAP:
             self._counted = False
         self._spoke = now
         if not self.is_known and not self._counted:
-            self._recognize(data)
+            self._recognize_protocol(data)
         if self._reader is not None:
             return self._read(self._reader, data)
         is_call = self.tls.sent(data) if self.tls else not _is_setup(data)
@@ -68,7 +68,9 @@ class Calls:
         return [TURN]
 
     def received(self, data: bytes) -> bool:
-        """Whether this data of the other side may be an answer: `100 Continue` and a TLS handshake are none."""
+        """Reads data from the server, and returns whether it may be an answer. `100 Continue` and a TLS handshake are
+        not.
+        """
         if isinstance(self._reader, http1.Requests) and _INTERIM.match(data):
             return False
         self._spoke = None
@@ -77,7 +79,7 @@ class Calls:
             self._login = None
         return is_answer
 
-    def _recognize(self, data: bytes) -> None:
+    def _recognize_protocol(self, data: bytes) -> None:
         if data == _POSTGRES_TLS_REQUEST or data.startswith(b"\x20\0\0\x01"):
             self._login = _Login(postgres=data == _POSTGRES_TLS_REQUEST)
         if http1.begins(data):

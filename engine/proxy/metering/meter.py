@@ -86,7 +86,7 @@ class Meter:
         self._given_up: deque[tuple[int, int, Outcome, Identity]] = deque()  # within the last GRACE
 
     def opened(self, now: int, midstream: bool = False, pid: int = 0) -> "Conversation":
-        """For each attempt to connect, and with `midstream` for a connection from before the meter."""
+        """Starts measuring an attempt to connect, or with `midstream` a connection that is older than the meter."""
         self._connections += not midstream
         conversation = Conversation(self, now, midstream, self._exits.owner(pid))
         self.open.add(conversation)
@@ -99,12 +99,12 @@ class Meter:
         self._new.extend((began, ended, outcome))
 
     def give_up(self, began: int, ended: int, outcome: Outcome, owner: Identity) -> None:
-        """As `add`, once it is known whether the process `owner` lives on."""
+        """Queues a call that its caller gave up, until it is known whether the process `owner` lives on."""
         self._given_up.append((began, ended, outcome, owner))
         if len(self._given_up) > MAX_CALLS:
             self.add(*self._given_up.popleft()[:3])
 
-    def _settle(self, now: int) -> None:
+    def _settle_given_up_calls(self, now: int) -> None:
         calls, self._given_up = self._given_up, deque()
         died: dict[int, bool] = {}  # by pid
         for began, ended, outcome, owner in calls:
@@ -130,7 +130,8 @@ class Meter:
         self._connections -= 1
 
     def reading(self, now: int) -> Reading:
-        self._settle(now)
+        """Returns the calls that ended since the reading before the last one, and those that still wait."""
+        self._settle_given_up_calls(now)
         if all(now - silence["until"] > _SILENCES_KEPT for silence in self.silences):
             self.silences.clear()
         ended, self._old, self._new = self._old + self._new, self._new, array("q")
@@ -204,10 +205,11 @@ class Conversation:
         self._unused = self._sets_up and now - self._since > SLOW_CONNECT
         self._sets_up, self._heard = False, now
 
-    def decrypted(self) -> None:
+    def note_decrypted(self) -> None:
         self._calls = Calls()
 
     def sent(self, now: int, data: bytes) -> None:
+        """Records the calls that begin in data from the caller."""
         if self._meter is None or not data:
             return
         self._count_unused(used=now - self._heard <= MAX_GAP)
@@ -249,6 +251,7 @@ class Conversation:
                 self._end(head.stream, now, Outcome.GAVE_UP)
 
     def answered(self, now: int, data: bytes) -> None:
+        """Ends the waiting calls that data from the dependency answers."""
         self._heard, self._sets_up = now, False
         if self._frames is not None:
             for head in self._frames[1].read(data):
@@ -260,7 +263,7 @@ class Conversation:
             self._end_all(now, Outcome.SHARED if self._shared else outcome)
 
     def closed(self, now: int, by_caller: bool, reset: bool = False) -> None:
-        """At the first end of either side; more calls do no harm."""
+        """Ends all waiting calls when either side first closes. Calling it again does no harm."""
         if self._meter is None:
             return
         self._count_unused(used=False)

@@ -28,7 +28,7 @@ _ANY_COOKIE = b"\xff" * 8
 
 
 def owners_of_connections(accepted: Sequence[socket.socket], members: Members) -> list[tuple[str, int]]:
-    """As `owners`, of the other end of each accepted connection."""
+    """Returns the member and the pid at the other end of each accepted connection, or else NOBODY and 0."""
     return owners([_inode_of_other_end(connection) for connection in accepted], members)
 
 
@@ -71,7 +71,7 @@ def _pids(processes: Sequence[str | int]) -> list[int]:
 
 
 def _open_in(pid: int, wanted: set[str]) -> set[str]:
-    """Those of the `wanted` sockets that the process has open."""
+    """Returns which of the `wanted` sockets the process has open."""
     sockets: set[str] = set()
     folder = f"/proc/{pid}/fd"
     with suppress(OSError):
@@ -84,7 +84,7 @@ def _open_in(pid: int, wanted: set[str]) -> set[str]:
 
 
 def _inode_of_other_end(connection: socket.socket) -> int:
-    """0 if there is no such socket on this host any more."""
+    """Returns the inode of the peer's socket, or 0 if this host no longer has it."""
     try:
         return _inode(connection.family, connection.getpeername(), connection.getsockname())
     except OSError:  # it is closed already
@@ -93,7 +93,7 @@ def _inode_of_other_end(connection: socket.socket) -> int:
 
 def _inode(family: int, own: Any, other: Any) -> int:
     """The inode of the TCP socket between two addresses, or of the one that listens on `own`; 0 if there is none."""
-    family, (own_host, own_port), (other_host, other_port) = _ends(family, own, other)
+    family, (own_host, own_port), (other_host, other_port) = _pack_ends(family, own, other)
     ends = _ENDS.pack(own_port, other_port, own_host, other_host, 0, _ANY_COOKIE)
     header = _HEADER.pack(
         _HEADER.size + len(ends), _BY_FAMILY, _REQUEST, 0, 0, family, socket.IPPROTO_TCP, 0, _ALL_STATES
@@ -108,13 +108,13 @@ def _inode(family: int, own: Any, other: Any) -> int:
     return struct.unpack_from("=I", answer, _INODE)[0] if kind == _BY_FAMILY else 0
 
 
-def _ends(family: int, own: Any, other: Any) -> tuple[int, tuple[bytes, int], tuple[bytes, int]]:
+def _pack_ends(family: int, own: Any, other: Any) -> tuple[int, tuple[bytes, int], tuple[bytes, int]]:
     mapped = "::ffff:"
     if family == socket.AF_INET6 and own[0].startswith(mapped):  # the other end is an IPv4 socket
         family, own = socket.AF_INET, (own[0].removeprefix(mapped), own[1])
         other = other and (other[0].removeprefix(mapped), other[1])
-    return family, _end(family, own), _end(family, other) if other else (bytes(16), 0)
+    return family, _pack_address(family, own), _pack_address(family, other) if other else (bytes(16), 0)
 
 
-def _end(family: int, address: Any) -> tuple[bytes, int]:
+def _pack_address(family: int, address: Any) -> tuple[bytes, int]:
     return socket.inet_pton(family, address[0]).ljust(16, b"\0"), address[1]

@@ -22,7 +22,9 @@ class Silence(TypedDict):
 
 
 class Silenced:
-    """`ends` has the caller as its source. With `in_call`, the caller awaits an answer already."""
+    """Watches the caller's socket of a silenced connection. `ends` has the caller as its source, and with `in_call` it
+    awaits an answer already.
+    """
 
     def __init__(self, ends: Ends, now: int, *, in_call: bool) -> None:
         self.silence = Silence(
@@ -32,7 +34,7 @@ class Silenced:
         self._inode = self._unacknowledged = 0
 
     def poll(self, sockets: Sockets, now: int, *, has_message: bool) -> None:
-        """Learns nothing of a caller in another network."""
+        """Updates the silence from the state of the caller's socket. It learns nothing of a caller in another network."""
         silence, found = self.silence, sockets.details(self._ends)
         if not found or found.state not in OPEN or self._inode not in (0, found.inode):
             silence["closed"] = bool(found or self._inode)

@@ -23,7 +23,9 @@ class Tapped(Protocol):
 
 
 class Tap:
-    """While the caller's data stays in its socket, as during a cut, the tap peeks at it."""
+    """Shows the data of one connection to its meters. While the caller's data stays in its socket, as during a cut, it
+    peeks there.
+    """
 
     def __init__(self, connection: Tapped) -> None:
         self.conversations: dict[Meter, Conversation] = {}
@@ -39,7 +41,7 @@ class Tap:
             connection.loop.watch(connection.client.fileno(), lambda mask: self.peek())
 
     def enter(self) -> None:
-        """To be called when the connection has its flows."""
+        """Inserts the tap's stages, once the connection has its flows."""
         up, down = self._connection.flows()
         self._stages = [(up, _Sent(up, self)), (down, _Answered(down, self))]
         for flow, stage in self._stages:
@@ -55,24 +57,24 @@ class Tap:
             self._connection.loop.forget(self._connection.client.fileno())
         self._connection.tap, self._stages = None, []
 
-    def decrypted(self) -> None:
-        """To be called before its stages get plain text."""
+    def note_decrypted(self) -> None:
+        """Tells the conversations that plain text follows, and stops peeking at the encrypted socket."""
         self._peeked, self._sees_socket = 0, False
         for conversation in self.conversations.values():
-            conversation.decrypted()
+            conversation.note_decrypted()
 
     def peek(self) -> None:
         data = peek(self._connection.client, READ_SIZE) if self._sees_socket else b""
-        self._tell(data[self._peeked :])
+        self._report_sent(data[self._peeked :])
         self._peeked = max(self._peeked, len(data))
         if self._has_left():
             self.ended(by_caller=True)
 
     def sent(self, data: bytes) -> None:
         seen, self._peeked = self._peeked, max(0, self._peeked - len(data))
-        self._tell(data[seen:])
+        self._report_sent(data[seen:])
 
-    def _tell(self, data: bytes) -> None:
+    def _report_sent(self, data: bytes) -> None:
         for conversation in self.conversations.values():
             conversation.sent(self._connection.loop.now, data)
 
@@ -81,11 +83,12 @@ class Tap:
             conversation.answered(self._connection.loop.now, data)
 
     def ended(self, *, by_caller: bool, reset: bool = False) -> None:
+        """Tells the conversations that one side has closed or reset the connection."""
         for conversation in self.conversations.values():
             conversation.closed(self._connection.loop.now, by_caller, reset)
 
     def close(self) -> None:
-        """To be called before the sockets are closed."""
+        """Reports the end of the connection. Call it before the sockets are closed."""
         self.peek()
         self.ended(by_caller=False, reset=True)
         self._connection.tap, self._stages = None, []

@@ -50,7 +50,7 @@ class Records:
         return False
 
     def received(self) -> bool:
-        """To be called when the server sends; whether that may be data of the application."""
+        """Notes that the server has sent something, and returns whether that may be application data."""
         if self.shakes and self._greeted and self._last == DATA:
             self.shakes = False
         self._greeted = True

@@ -15,7 +15,7 @@ from engine.errors import EngineError
 from engine.host import processes
 from engine.host.dns import host_names
 from engine.host.network import networks
-from engine.host.network.segments import packed
+from engine.host.network.segments import pack_address
 from engine.host.watchdog import Watchdog
 from engine.proxy import in_container
 from engine.proxy.in_container import MAX_HANG
@@ -41,7 +41,8 @@ def serve(
     alive: Callable[[], bool],
     ready: Callable[[], None],
 ) -> None:
-    """Works while `alive()`. `find` returns the node's processes after a restart, or raises EngineError.
+    """Measures and disturbs a node's calls to one destination while `alive()`. `find` returns the node's processes after
+    a restart, or raises EngineError.
 
     This thread stays in the network of the host, and follows the node and the host names.
     """
@@ -50,12 +51,12 @@ def serve(
     to = Addresses()
     to.add(captured["addresses"], caller.pids[0])
     for name, found in captured["found"].items():
-        to.learn(name, {address for text in found if (address := packed(text))})
+        to.learn(name, {address for text in found if (address := pack_address(text))})
     serves = captured["serves"] if captured.get("stands") else ""
     work = Work(mark, caller, to, proxied=captured["proxied"], serves=serves)
     watchdog = Watchdog()
 
-    def goes_on() -> bool:
+    def feed_and_check_alive() -> bool:
         watchdog.feed(MAX_HANG)
         return alive()
 
@@ -64,12 +65,16 @@ def serve(
         watchdog.feed(MAX_HANG)
         work.adopt(reset=True)
         in_container.run(
-            work.loop, mark, work, goes_on, partial(when_reset, time.monotonic() + RESET_TIMEOUT)
+            work.loop,
+            mark,
+            work,
+            feed_and_check_alive,
+            partial(report_ready_after_resets, time.monotonic() + RESET_TIMEOUT),
         )
 
-    def when_reset(end: float) -> None:
+    def report_ready_after_resets(end: float) -> None:
         if work.resets and time.monotonic() < end:
-            work.loop.after(POLL_INTERVAL / 10, partial(when_reset, end))
+            work.loop.after(POLL_INTERVAL / 10, partial(report_ready_after_resets, end))
         else:
             ready()
 
@@ -109,12 +114,17 @@ class _Follower:
                 self._narrow([])
                 with contextlib.suppress(EngineError, OSError):  # it does not run, or has ended again
                     self._found(self._find())
-            elif time.monotonic() > narrowed + NARROW_INTERVAL and self._namespace == networks.number():
+            elif (
+                time.monotonic() > narrowed + NARROW_INTERVAL
+                and self._namespace == networks.namespace_inode()
+            ):
                 narrowed = time.monotonic()  # elsewhere, the kernel may know users by other numbers
                 self._narrow(self._caller.matches())
             pause = max(POLL_INTERVAL, (time.thread_time() - used) / MAX_POLL_SHARE)
 
     def _narrow(self, matches: list[str]) -> None:
+        """Limits the kernel's rules to the sockets that fit `matches`, if these have changed."""
+
         def narrow() -> None:
             if self._work.tap:
                 self._work.tap.narrow(matches)
@@ -125,15 +135,22 @@ class _Follower:
             self._work.loop.from_thread(narrow)
 
     def _found(self, pids: list[int]) -> None:
-        namespace = networks.number(pids[0])
-        if self._caller.whole and networks.is_hosts(namespace):  # a container that is still being made
+        """Takes `pids` as the node's processes after a restart, and resumes the work on them."""
+        namespace = networks.namespace_inode(pids[0])
+        if self._caller.whole and networks.is_host_namespace(
+            namespace
+        ):  # a container that is still being made
             return
         self._process, self._caller.pids = processes.identity(pids[0]), pids
         moved, self._namespace = namespace != self._namespace, namespace
-        self._work.loop.from_thread(partial(self._go_on, self._process, moved=moved))
+        self._work.loop.from_thread(partial(self._resume_work, self._process, moved=moved))
 
-    def _go_on(self, process: processes.Identity, tries: int = ENTER_TRIES, *, moved: bool = False) -> None:
-        """Raises EngineError where the node runs, but can't be followed: the fault must not seem to be active then."""
+    def _resume_work(
+        self, process: processes.Identity, tries: int = ENTER_TRIES, *, moved: bool = False
+    ) -> None:
+        """Resumes the work on a restarted node, in its new network if it `moved`. Raises EngineError after the last try:
+        the fault must not seem active then.
+        """
         if moved:
             self._work.stop()
         if processes.status(process) == "gone":  # it will be followed to its next network
@@ -145,4 +162,4 @@ class _Follower:
         except (OSError, EngineError) as error:
             if tries == 1:
                 raise EngineError(f"Can't follow the node after its restart: {error}") from None
-            self._work.loop.after(ENTER_INTERVAL, partial(self._go_on, process, tries - 1))
+            self._work.loop.after(ENTER_INTERVAL, partial(self._resume_work, process, tries - 1))

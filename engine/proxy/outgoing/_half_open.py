@@ -40,6 +40,7 @@ class HalfOpen:
         return self._dead.setdefault(call, _Dead(mark, caller)).caller.silence
 
     def holds(self, call: Call, packet: Packet, segment: Segment, *, leaves: bool) -> bool:
+        """Keeps or drops the packet if its connection is silenced, and returns whether it did."""
         if not (dead := self._dead.get(call)):
             return False
         if not leaves:
@@ -56,6 +57,7 @@ class HalfOpen:
         self._timer = self._loop.after(POLL_INTERVAL, self._watch) if self._dead else None
 
     def _poll(self) -> None:
+        """Resets each silenced connection that its caller has closed, or has kept using until the fault ended."""
         for call, dead in list(self._dead.items()):
             has_message = dead.has_message and not dead.has_ended
             dead.caller.poll(self._calls.sockets, self._loop.now, has_message=has_message)

@@ -18,7 +18,7 @@ class Hanging:
         self._bytes = 0
 
     def holds(self, call: Call, packet: Packet, segment: Segment, *, leaves: bool) -> bool:
-        """Keeps the packet if a disturbance says so."""
+        """Keeps the packet back if an active hang applies to it, and returns whether one does."""
         hangs = [d for d in self._active.values() if _applies(d, call, segment, leaves=leaves)]
         if not hangs:
             return False
@@ -43,7 +43,7 @@ class Hanging:
         return any(each.how.get("first_only") and not each.hits for each in self._active.values())
 
     def take(self) -> list[Packet]:
-        """All that it holds, in their order. They still need a verdict."""
+        """Returns and forgets all held packets, in their order. They still need a verdict."""
         packets, self._packets, self._bytes = self._packets, {}, 0
         return list(packets.values())
 

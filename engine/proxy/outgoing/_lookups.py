@@ -14,7 +14,7 @@ def failure_for(packet: bytes, caller: Caller, to: Addresses) -> bytes | None:
     if not (datagram := segments.read_datagram(packet)):
         return None
     ends, message = datagram
-    name, addresses = host_names.answered(message)
+    name, addresses = host_names.parse_response(message)
     # A container may know its neighbor by any alias.
     is_alias = caller.whole and any(address in addresses for address, _ in to.numbers)
     if (to.is_named(name) or is_alias) and any(caller.owners(_sockets_on(ends.destination_port)).values()):

@@ -4,7 +4,7 @@ import time
 from collections.abc import Iterable
 
 from engine.host.dns import host_names
-from engine.host.network.segments import packed
+from engine.host.network.segments import pack_address
 from engine.target import split_address
 
 KEEP = 60.0  # seconds for which an address counts after its name has lost it: callers cache names
@@ -18,10 +18,10 @@ class Addresses:
         self._found: dict[str, dict[bytes, float]] = {}  # by name, with when each was last seen
 
     def add(self, addresses: Iterable[str], pid: int) -> bool:
-        """Whether one of the "host:port" is new; `pid` is a process of the caller."""
+        """Adds the "host:port" addresses, and returns whether any is new. `pid` is a process of the caller."""
         before = len(self.numbers), sum(map(len, self.names.values()))
         for host, port in map(split_address, addresses):
-            if number := packed(host):
+            if number := pack_address(host):
                 self.numbers.add((number, port))
             elif port not in (ports := self.names.setdefault(name := host.lower(), set())):
                 ports.add(port)
@@ -45,7 +45,7 @@ class Addresses:
         return asked in self._asked
 
     def learn(self, name: str, addresses: set[bytes]) -> bool:
-        """Whether one of them is new. A failed lookup changes nothing."""
+        """Stores the addresses of a name, and returns whether any is new. A failed lookup changes nothing."""
         before, now = self._found.get(name, {}), time.monotonic()
         if addresses:
             recent = {address: seen for address, seen in before.items() if now - seen < KEEP}
@@ -54,7 +54,7 @@ class Addresses:
 
     def overhear(self, message: bytes) -> None:
         """Learns from a DNS response on its way to the caller: name servers may give each client other addresses."""
-        asked, addresses = host_names.answered(message)
+        asked, addresses = host_names.parse_response(message)
         if asked in self._asked:
             self.learn(self._asked[asked], addresses)
 

@@ -19,7 +19,8 @@ MESH_USERS = frozenset({1337, 2102, 5678, 5995})  # of the proxies of Istio, Lin
 
 
 class Caller:
-    """`pids` are the node's processes, the main one first. With `whole`, all in its network namespace belongs to it.
+    """Finds the sockets of a node. `pids` are its processes, the main one first. With `whole`, all in its network
+    namespace belongs to it.
 
     The descendants of `pids` belong to it, too. With `origin`, so does a successor from its first call on.
     """
@@ -31,15 +32,17 @@ class Caller:
         self._is_mesh_proxy = False
 
     def owned(self, inodes: Collection[int]) -> set[int]:
-        """Those of the sockets that are the node's. Those of a link are not: two links would redirect each other."""
+        """Returns which of the sockets are the node's. A link's are not, since two links would redirect each other."""
         return set(self.owners(inodes))
 
     def owners(self, inodes: Collection[int]) -> dict[int, int]:
-        """As `owned`, each with the pid that has it open; 0 for another process in the network, such as a sidecar."""
+        """Returns the pid that holds each of the node's sockets, by inode. It is 0 for another process in its network,
+        such as a sidecar.
+        """
         if self.whole:
-            own = {*inodes} - _held(in_container.link_pids(), inodes).keys()
-            return dict.fromkeys(own, 0) | _held(self._family(), own)
-        return _held(self._family(), inodes)
+            own = {*inodes} - _find_holders(in_container.link_pids(), inodes).keys()
+            return dict.fromkeys(own, 0) | _find_holders(self._family(), own)
+        return _find_holders(self._family(), inodes)
 
     def is_other_leg(self, user: int | None) -> bool:
         """Whether a socket of this user, which no process of the node holds, is on the other side of a mesh proxy.
@@ -53,7 +56,7 @@ class Caller:
         return (user in MESH_USERS) != self._is_mesh_proxy
 
     def _family(self) -> Iterator[int]:
-        """Lazily, since most calls are made by processes that are known."""
+        """Yields the node's processes, descendants and successors, lazily, since most calls come from known processes."""
         pids = list(self.pids)
         yield from pids
         seen = set(pids)
@@ -63,7 +66,7 @@ class Caller:
                 pids.append(child)
                 yield child
         if self._origin:
-            yield from newcomers.since(self._origin, self._began)
+            yield from newcomers.started_since(self._origin, self._began)
 
     def matches(self) -> list[str]:
         """Matches of nftables by user and control group: a packet that fits none of them is not the node's.
@@ -77,11 +80,11 @@ class Caller:
         for pid in self._family():
             with contextlib.suppress(OSError, EngineError):  # it has ended
                 if users := sorted(set(kernel_attributes.status_line(pid, "Uid").split())):
-                    matches.add(f"meta skuid {{ {', '.join(users)} }} {_group(pid)}".strip())
+                    matches.add(f"meta skuid {{ {', '.join(users)} }} {_cgroup_match(pid)}".strip())
         return sorted(matches)
 
 
-def _held(pids: Iterator[int], inodes: Collection[int]) -> dict[int, int]:
+def _find_holders(pids: Iterator[int], inodes: Collection[int]) -> dict[int, int]:
     held: dict[int, int] = {}
     wanted = {f"socket:[{inode}]": inode for inode in inodes}
     for pid in pids:
@@ -95,12 +98,12 @@ def _held(pids: Iterator[int], inodes: Collection[int]) -> dict[int, int]:
     return held
 
 
-def _group(pid: int) -> str:
+def _cgroup_match(pid: int) -> str:
     """The match of the process's control group of v2; "" where it has none that nftables can name."""
-    path = hierarchies.paths(hierarchies.read(Path(f"/proc/{pid}/cgroup"))).get("", "/")
+    path = hierarchies.parse_group_paths(hierarchies.read(Path(f"/proc/{pid}/cgroup"))).get("", "/")
     if path == "/" or '"' in path or os.stat("/proc/self/ns/cgroup").st_ino != _HOST_GROUPS:
         return ""
-    for mount in hierarchies.mounted():
+    for mount in hierarchies.mounted_hierarchies():
         if mount.version == 2 and mount.root == "/" and f"{mount.at}/".startswith(f"{GROUPS}/"):
             return f'socket cgroupv2 level {path.count("/")} "{os.path.relpath(mount.at + path, GROUPS)}"'
     return ""

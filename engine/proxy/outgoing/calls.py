@@ -50,7 +50,8 @@ class Call:
 
 
 class Calls:
-    """A caller that gives up on a blocked connection sends no packet. So the kernel is asked while a call waits.
+    """Follows the node's connections. A caller that gives up on a blocked one sends no packet, so the kernel is asked
+    while a call waits.
 
     `catch_up` reads the copies that have arrived.
     """
@@ -70,6 +71,7 @@ class Calls:
         return call
 
     def see(self, segment: Segment, *, leaves: bool) -> None:
+        """Updates a call and its measurement from the copy of one of its segments."""
         call = self.all.get(segment.ends if leaves else segment.ends.reversed())
         if call is None or call.closed:
             return

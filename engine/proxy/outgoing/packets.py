@@ -53,7 +53,7 @@ class Disturbance:
         return bool(self.how.get("cut") and not self.lookups) or random.random() < self.how.get("loss", 0.0)
 
     def delay(self, call: Call, segment: Segment, now: int, *, leaves: bool) -> float:
-        """Seconds. As through a link proxy, connecting takes no longer."""
+        """Returns the seconds by which to delay a segment. As through a link proxy, connecting takes no longer."""
         if segment.flags & SYN:
             return 0.0
         if "rate" in self.how:
@@ -87,8 +87,8 @@ class Packets:
         self._to_caller = segments.Sender(rules.FORGED)
 
     def blocks(self, packet: Packet, segment: Segment, *, leaves: bool) -> bool:
-        """Drops the packet if a disturbance says so."""
-        for disturbance in self._on(leaves=leaves):
+        """Drops the packet if a disturbance says so, and returns whether it did."""
+        for disturbance in self._disturbances_on(leaves=leaves):
             if disturbance.drops():
                 disturbance.hits += 1
                 self._queue.drop(packet)
@@ -109,6 +109,7 @@ class Packets:
             (self._to_caller if leaves else self.held.sender).send(made)
 
     def judge(self, call: Call, packet: Packet, segment: Segment, *, leaves: bool) -> None:
+        """Resets, drops, delays or passes a packet of a call, as the active disturbances say."""
         if leaves and call in self.doomed and not segment.flags & RST:
             self._queue.drop(packet)
             self.reset(segment)
@@ -117,7 +118,7 @@ class Packets:
 
     def _pass_on(self, call: Call, packet: Packet, segment: Segment, *, leaves: bool) -> None:
         now, delay, in_order = self._loop.now, 0.0, True
-        for disturbance in self._on(leaves=leaves):
+        for disturbance in self._disturbances_on(leaves=leaves):
             if own := disturbance.delay(call, segment, now, leaves=leaves):
                 disturbance.hits += 1
                 delay += own
@@ -130,11 +131,13 @@ class Packets:
         else:
             self._queue.accept(packet)
 
-    def _on(self, *, leaves: bool) -> list[Disturbance]:
+    def _disturbances_on(self, *, leaves: bool) -> list[Disturbance]:
         return [d for d in self._active.values() if _SPARED.get(d.how.get("direction", "")) is not leaves]
 
     def doom(self, call: Call) -> None:
-        """Only the caller knows the numbers that a reset must have. It tells them in answer to a stray packet."""
+        """Has the call reset at its next packet, and provokes one with a stray ACK: only the caller knows the numbers
+        that a reset needs.
+        """
         self.doomed.add(call)
         if call.connected:  # else its next packet comes by itself
             self._to_caller.send(segments.make(call.ends.reversed(), ACK))

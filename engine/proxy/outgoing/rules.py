@@ -25,13 +25,13 @@ def rank(mark: str) -> int:
     return zlib.crc32(mark.encode()) % held.RANKS
 
 
-def chosen(mark: str) -> int:
+def call_packet_mark(mark: str) -> int:
     """The packet mark that says "a call of the node". It is removed at once, and uses no bit of common network plug-ins."""
     return 0x40 | zlib.crc32(mark.encode()) // held.RANKS % 0x40
 
 
 def table(mark: str, log: int, proxy_port: int) -> str:
-    """`proxy_port` is where new calls are redirected to; 0 for nowhere."""
+    """Returns the body of the nftables table for `mark`. New calls are redirected to `proxy_port`, unless it is 0."""
     first = 2 * rank(mark) - 20_000
     lines = [
         nft.lease(LEASE),
@@ -52,7 +52,7 @@ def table(mark: str, log: int, proxy_port: int) -> str:
         ),
         *_chain(  # other programs may use the same packet mark, as for routing
             f"chosen {{ type route hook output priority {first + 1};",
-            f"meta mark {chosen(mark)} {_OPENS} jump marked",
+            f"meta mark {call_packet_mark(mark)} {_OPENS} jump marked",
             f"meta priority {FORGED:#x} notrack",
         ),
         *_chain(  # but for bare acknowledgments
@@ -61,26 +61,26 @@ def table(mark: str, log: int, proxy_port: int) -> str:
             f"meta length > {_LONGEST_HEAD} log group {log}",
         ),
         *_chain("sent {", "jump copied", held.SKIP_LONG, "goto hurt"),
-        *held.leaving(rank(mark), [f"{_OPENS} return", *_calls("d", "s", "goto sent")]),
+        *held.output_chains(rank(mark), [f"{_OPENS} return", *_rules_for_calls("d", "s", "goto sent")]),
         *_chain(
             "large { type filter hook prerouting priority -310;",
-            *_calls("d", "s", "goto hurt", held.WAS_LONG),
+            *_rules_for_calls("d", "s", "goto hurt", held.WAS_LONG),
         ),
         *_chain(  # after address translation has restored what the caller knows
             "arrives { type filter hook input priority 200;",
             f"meta priority {FORGED:#x} return",
-            *_calls("s", "d", "goto hurt"),
+            *_rules_for_calls("s", "d", "goto hurt"),
             f"udp sport 53 {nft.LEASED} goto lookups",
         ),
         *_chain(
             "arrived { type filter hook input priority 201;",
-            *_calls("s", "d", "goto copied"),
+            *_rules_for_calls("s", "d", "goto copied"),
             f"{nft.LEASED} udp sport 53 log group {log}",
             *([f'iifname != "lo" tcp dport {proxy_port} {_OPENS} drop'] if proxy_port else []),
         ),
     ]
     if proxy_port:
-        redirects = _calls("d", "s", f"redirect to :{proxy_port}", _OPENS)
+        redirects = _rules_for_calls("d", "s", f"redirect to :{proxy_port}", _OPENS)
         lines += _chain("begins { type nat hook output priority -110;", *redirects)
     return "\n".join(lines)
 
@@ -93,7 +93,7 @@ def _key(ip: str, far: str, near: str) -> str:
     return f"{ip} {far}addr . tcp {far}port . tcp {near}port"
 
 
-def _calls(far: str, near: str, action: str, only: str = "") -> list[str]:
+def _rules_for_calls(far: str, near: str, action: str, only: str = "") -> list[str]:
     """Rules for the packets of the node's calls; `far` is the end at which the destination is, s or d."""
     return [f"{only} {_key(ip, far, near)} @calls{v} {nft.LEASED} {action}".strip() for ip, v in _FAMILIES]
 
@@ -107,7 +107,9 @@ def refill(mark: str, chain: str, rules: Iterable[str]) -> str:
 
 
 def destinations(mark: str, numbers: Collection[tuple[bytes, int]], named_ports: Collection[int]) -> str:
-    """A name may stand for another address at any time, so all connections to its port are looked at."""
+    """Returns the commands that select the destination's addresses. A name may get a new address at any time, so all of
+    its port is selected.
+    """
     matches = [f"tcp dport {port}" for port in sorted(named_ports)]
     matches += [
         f"{'ip' if len(address) == 4 else 'ip6'} daddr {text_of(address)} tcp dport {port}"
@@ -120,11 +122,12 @@ def destinations(mark: str, numbers: Collection[tuple[bytes, int]], named_ports:
 
 
 def callers(mark: str, matches: Sequence[str]) -> str:
-    """Only connections that fit one of the `matches`, if there are any, can be the node's."""
+    """Returns the commands that queue only connections which fit one of `matches`, or all without any."""
     return refill(mark, "callers", (f"{match} goto {CHAIN}" for match in matches or [""]))
 
 
 def gate(mark: str, *, open: bool) -> str:
+    """Returns the commands that start or stop queuing all packets of the node's calls."""
     return refill(mark, "hurt", [f"goto {CHAIN}"] * open)
 
 
@@ -133,7 +136,7 @@ def lookups(mark: str, *, queued: bool) -> str:
 
 
 def elements(mark: str, verb: str, connections: Collection[Ends]) -> str:
-    """`verb` is add or delete."""
+    """Returns the commands that add connections to the set of the node's calls, or delete them, as `verb` says."""
     commands = []
     for size, version in ((4, 4), (16, 6)):
         keys = ", ".join(

@@ -26,7 +26,9 @@ _UDP_HEAD = 8  # bytes
 
 
 class Tap:
-    """In the network namespace of this thread. `opened` is called with each call that it finds."""
+    """Intercepts the node's calls in the network namespace of this thread. `opened` is called with each call that it
+    finds.
+    """
 
     def __init__(
         self,
@@ -57,7 +59,7 @@ class Tap:
         loop.watch(self._log.socket.fileno(), lambda mask: self._read_log(MAX_BATCH), _READABLE)
 
     def aim(self) -> None:
-        """To be called when the destination has more addresses."""
+        """Updates the kernel's rules with the destination's current addresses."""
         self._session.order(rules.destinations(self._mark, self._to.numbers, self._to.named_ports))
 
     def narrow(self, matches: list[str]) -> None:
@@ -86,7 +88,9 @@ class Tap:
         return calls
 
     def _owners(self, sockets: dict[int, Ends]) -> dict[int, int]:
-        """As `Caller.owners`, without the connections on the other side of a mesh proxy."""
+        """Returns the pid that holds each of the node's sockets, without the connections on the other side of a mesh
+        proxy.
+        """
         return {
             inode: pid
             for inode, pid in self._caller.owners(sockets).items()
@@ -94,7 +98,7 @@ class Tap:
         }
 
     def queue_all(self, *, wanted: bool) -> None:
-        """Whether all packets of the calls wait for a verdict, not only their first."""
+        """Makes all packets of the calls wait for a verdict if `wanted`, and else only their first."""
         if wanted != self._queues_all:
             self._queues_all = wanted
             self._session.order(rules.gate(self._mark, open=wanted))
@@ -102,25 +106,26 @@ class Tap:
                 self.packets.held.release()
 
     def fail_lookups(self, disturbances: list[Disturbance]) -> None:
-        """DNS responses wait for a verdict only while some disturbance asks for that."""
+        """Sets the disturbances that act on DNS responses. These are queued only while there is one."""
         if bool(disturbances) != bool(self._failing_lookups):
             self._session.order(rules.lookups(self._mark, queued=bool(disturbances)))
         self._failing_lookups = disturbances
 
     def established(self) -> list[Call]:
+        """Returns the calls that are connected and still open."""
         self._read_log(MAX_BACKLOG)
         connected = [call for call in self.calls.all.values() if call.connected and not call.closed]
         return [call for call in connected if self.calls.exists(call) and not call.closed]
 
     def renew(self) -> None:
-        commands = [nft.renewal(self._mark, LEASE)]
+        commands = [nft.renewal_command(self._mark, LEASE)]
         if ended := self.calls.sweep():  # the kernel may have deleted some, and refuses to do so twice
             commands += [rules.elements(self._mark, verb, ended) for verb in ("add", "delete")]
         self._session.order("\n".join(commands))
 
     def _read_log(self, most: int) -> None:
         for leaves, packet in self._log.receive(most):
-            protocol, start, _ = segments.carried(packet)
+            protocol, start, _ = segments.locate_payload(packet)
             if protocol == socket.IPPROTO_UDP:
                 self._to.overhear(packet[start + _UDP_HEAD :])
             elif segment := segments.read(packet):
@@ -131,14 +136,14 @@ class Tap:
             self._judge(packet)
 
     def release(self) -> None:
-        """To be called when a disturbance has ended. Passes on the packets that no hang holds any more."""
+        """Passes on the packets that no disturbance holds any more, after one has ended."""
         for packet in (*self._hanging.take(), *self.half_open.take()):
             self._judge(packet)
 
     def _judge(self, packet: Packet) -> None:
         segment, leaves = segments.read(packet.data), packet.hook != packet_queue.INPUT
         if segment and leaves and segment.flags & (SYN | ACK) == SYN:
-            self._open(packet, segment)
+            self._judge_syn(packet, segment)
         elif segment and (call := self.calls.all.get(segment.ends if leaves else segment.ends.reversed())):
             if segment.size and not leaves and (call.metered.is_fresh or self._hanging.awaits_call):
                 self._read_log(MAX_BACKLOG)  # it may hold the request that this packet answers
@@ -146,11 +151,11 @@ class Tap:
             if not any(holder.holds(call, packet, segment, leaves=leaves) for holder in holders):
                 self.packets.judge(call, packet, segment, leaves=leaves)
         elif self._failing_lookups and (failure := _lookups.failure_for(packet.data, self._caller, self._to)):
-            self._meet_lookup(packet, failure)
+            self._judge_dns_response(packet, failure)
         else:
             self._queue.accept(packet)
 
-    def _meet_lookup(self, packet: Packet, failure: bytes) -> None:
+    def _judge_dns_response(self, packet: Packet, failure: bytes) -> None:
         failing = [each for each in self._failing_lookups if "fail_lookups" in each.how]
         for disturbance in failing:
             disturbance.hits += 1
@@ -158,20 +163,20 @@ class Tap:
             disturbance.lookups += 1
         self.packets.replace(packet, failure) if failing else self._queue.accept(packet)
 
-    def _open(self, packet: Packet, segment: Segment) -> None:
+    def _judge_syn(self, packet: Packet, segment: Segment) -> None:
         if not self._is_call(segment):
             self._queue.accept(packet)
         elif self._hanging.holds(self.calls.all[segment.ends], packet, segment, leaves=True):
             return
         elif self.packets.blocks(packet, segment, leaves=True):
-            self._choose(segment)  # so that an answer in the destination's place is measured
+            self._add_to_calls_set(segment)  # so that an answer in the destination's place is measured
         elif packet.mark:  # the caller's own, which must stay
-            self._choose(segment)
+            self._add_to_calls_set(segment)
             self._queue.accept(packet)
         else:
-            self._queue.accept(packet, rules.chosen(self._mark))
+            self._queue.accept(packet, rules.call_packet_mark(self._mark))
 
-    def _choose(self, segment: Segment) -> None:
+    def _add_to_calls_set(self, segment: Segment) -> None:
         self._session.order(rules.elements(self._mark, "add", [segment.ends]))
 
     def _is_call(self, segment: Segment) -> bool:

@@ -30,7 +30,7 @@ class _Link(Link):
 
     def _connect(self, connection: Connection) -> None:
         try:
-            host, port = _original(connection.client)
+            host, port = _original_destination(connection.client)
         except OSError:  # it has ended
             host, port = "", 0
         if port in (0, split_address(self.listen)[1]):  # not redirected
@@ -40,8 +40,8 @@ class _Link(Link):
         super()._connect(connection)
 
 
-def _original(client: socket.socket) -> tuple[str, int]:
-    if len(segments.packed(client.getsockname()[0]) or b"") == 4:
+def _original_destination(client: socket.socket) -> tuple[str, int]:
+    if len(segments.pack_address(client.getsockname()[0]) or b"") == 4:
         name, address = client.getsockopt(socket.IPPROTO_IP, _ORIGINAL_DST, 16), slice(4, 8)
     else:
         name, address = client.getsockopt(socket.IPPROTO_IPV6, _ORIGINAL_DST, 28), slice(8, 24)
@@ -49,7 +49,9 @@ def _original(client: socket.socket) -> tuple[str, int]:
 
 
 class Work:
-    """With `proxied`, new calls pass a link, and open ones are reset at the start. `hello` tells what it `serves`."""
+    """Carries out the orders on a node's outgoing calls. With `proxied`, new calls pass a link, and open ones are reset
+    at the start.
+    """
 
     def __init__(self, mark: str, caller: Caller, to: Addresses, *, proxied: bool, serves: str) -> None:
         file_limit.raise_limit()
@@ -62,7 +64,7 @@ class Work:
         self._ends: dict[str, Timer] = {}  # of these
 
     def enter(self, place: str) -> None:
-        """Begins in the network namespace at `place`, with the disturbances that are active."""
+        """Moves the work into the network namespace at `place`, with the disturbances that are active."""
         self.stop()
         enter_network(place)
         if self._link:
@@ -77,7 +79,7 @@ class Work:
             meter=self._meter,
             active=self._active,
             proxy_port=split_address(self._link.listen)[1] if self._link else 0,
-            opened=self._opened,
+            opened=self._on_new_call,
         )
         self._update()
 
@@ -85,19 +87,19 @@ class Work:
         """Follows the calls that are open. With `reset`, they are opened again, through the link."""
         for call in self.tap.adopt() if self.tap else ():
             if reset and self._link:
-                self._doom(call)
+                self._reset_call(call)
 
     @property
     def resets(self) -> list[Call]:
         """The calls whose reset is under way."""
         return [call for call in self.tap.packets.doomed if not call.closed] if self.tap else []
 
-    def _doom(self, call: Call) -> None:
+    def _reset_call(self, call: Call) -> None:
         if self.tap:
             self.tap.queue_all(wanted=True)
             self.tap.packets.doom(call)
 
-    def _opened(self, call: Call) -> None:
+    def _on_new_call(self, call: Call) -> None:
         for mark, disturbance in self._active.items():
             self._plan_reset(mark, disturbance, call)
 
@@ -105,7 +107,7 @@ class Work:
         def reset() -> None:
             if self._active.get(mark) is disturbance and not call.closed:
                 disturbance.hits += 1
-                self._doom(call)
+                self._reset_call(call)
 
         if after := disturbance.how.get("reset"):
             self.loop.at(max(call.began, disturbance.began) + int(after * NS), reset)
@@ -118,7 +120,7 @@ class Work:
             if "half_open" in disturbance.how:
                 self._meter.silences.append(tap.half_open.add(mark, call))
             else:
-                self._doom(call)
+                self._reset_call(call)
 
     def answer(self, order: Order) -> Answer:
         if "trace" in order and self._link:
@@ -143,7 +145,7 @@ class Work:
         return answer
 
     def _disturb(self, order: Order) -> None:
-        """A second order with the same mark only moves the end."""
+        """Starts a disturbance, on packets or on the link. A second order with the same mark only moves its end."""
         mark, how = order["mark"], order["how"]
         if self._caller.pids and self._to.add(order.get("to", ()), self._caller.pids[0]) and self.tap:
             self.tap.aim()

@@ -14,18 +14,22 @@ MIN_BACKLOG = 256 << 10  # bytes that may wait, however low the rate is
 
 
 class Pacer:
-    """All connections share the rate, in each direction. `ports` are the node's, where both ends may be on this host."""
+    """Limits the rate that all connections share, in each direction. `ports` are the node's, for when both ends may be on
+    this host.
+    """
 
     def __init__(self, rate: float, ports: Collection[int]) -> None:
         self._rate, self._ports = rate, ports
-        self._burst = max(BURST, self._time(MIN_BURST))
-        self._backlog = max(MAX_BACKLOG, self._time(MIN_BACKLOG))
+        self._burst = max(BURST, self._transfer_time(MIN_BURST))
+        self._backlog = max(MAX_BACKLOG, self._transfer_time(MIN_BACKLOG))
         self._free_at = {True: 0, False: 0}  # in monotonic ns, by whether the packets go to the node
         self._waiting: dict[bool, deque[tuple[int, object]]] = {True: deque(), False: deque()}
         self._segments: set[object] = set()  # that wait
 
     def due(self, packet: Packet, now: int) -> int | None:
-        """None for a packet to drop: the backlog is full, or TCP has repeated a segment that still waits."""
+        """Returns when the packet may pass, in monotonic ns. None drops it: the backlog is full, or it repeats a waiting
+        segment.
+        """
         segment = segments.read(packet.data)
         ends, data = (segment.ends, b"") if segment else segments.read_datagram(packet.data) or (None, b"")
         size = segment.size if segment else len(data)
@@ -37,10 +41,12 @@ class Pacer:
             self._segments.discard(waiting.popleft()[1])
         if key in self._segments or self._free_at[is_inbound] - now > self._backlog:
             return None
-        due = self._free_at[is_inbound] = max(self._free_at[is_inbound], now - self._burst) + self._time(size)
+        due = self._free_at[is_inbound] = max(
+            self._free_at[is_inbound], now - self._burst
+        ) + self._transfer_time(size)
         waiting.append((due, key))
         self._segments.add(key)
         return due
 
-    def _time(self, size: int) -> int:
+    def _transfer_time(self, size: int) -> int:
         return int(size / self._rate * NS)

@@ -13,7 +13,7 @@ from engine.proxy import Answer, Order, distributions, in_container
 from engine.proxy.in_container import LEASE, MAX_HANG
 from engine.proxy.loop import Loop
 from engine.proxy.packet_queues._pacing import Pacer
-from engine.proxy.packet_queues.held import RANKS, SKIP_LONG, WAS_LONG, Held, leaving
+from engine.proxy.packet_queues.held import RANKS, SKIP_LONG, WAS_LONG, Held, output_chains
 from engine.runtime.clock import NS
 from engine.target.disturbances import LinkDisturbance
 
@@ -49,7 +49,8 @@ def serve_table(
     ports: Collection[int] = (),
     mends_checksums: bool = False,
 ) -> None:
-    """As `serve`, for the packets that the rules of `table` queue. `includes` chooses among those of TCP.
+    """Enters the network at `place`, and disturbs the packets that the rules of `table` queue while `alive()`. `includes`
+    chooses among those of TCP.
 
     `ports` are as in `Pacer`. With `mends_checksums`, corrupted data reaches the program that reads it.
     """
@@ -88,7 +89,7 @@ def rules(port: int, rank: int, direction: str = "both", *, forwarded: bool = Fa
             " chain arrives { type filter hook prerouting priority -310;",
             *requests,
             " }",
-            *leaving(rank, responses),
+            *output_chains(rank, responses),
         )
     )
 
@@ -135,7 +136,9 @@ class _Delay:
                 self._disturb(packet._replace(leaves=is_resent), packet.id)
 
     def _pace(self, packet: Packet, due: int | None, flow: object) -> None:
-        """The packet waits in the kernel, which slows a local sender down as a slow device would."""
+        """Holds the packet until `due`, or drops it. It waits in the kernel, which slows a local sender down as a slow
+        device would.
+        """
         self._hits += due is None or due > self._loop.now
         if due is None:
             self.queue.drop(packet)
@@ -145,7 +148,7 @@ class _Delay:
     def _corrupt(self, packet: Packet) -> None:
         # The kernel hands over only a part of the largest loopback packets, so they pass unchanged.
         is_hit = len(packet.data) < MAX_COPY and random.random() < self._how["corrupt"]
-        changed = segments.flipped(packet.data, mend=self._mends_checksums) if is_hit else b""
+        changed = segments.flip_random_bit(packet.data, mend=self._mends_checksums) if is_hit else b""
         self._hits += bool(changed)
         self.queue.accept(packet, data=changed)
 
@@ -171,7 +174,7 @@ class _Delay:
     def renew(self) -> None:
         self._watchdog.feed(MAX_HANG)
         if self._active:
-            self._session.order(nft.renewal(self._mark, LEASE))
+            self._session.order(nft.renewal_command(self._mark, LEASE))
 
     def stop(self) -> None:
         """Passes on what is held: it would be lost with this process."""

@@ -19,7 +19,7 @@ WAS_SHORT = f'iifname "lo" meta priority != {_LONG}'
 
 
 class Held:
-    """Packets that arrive wait in the kernel. Those that leave are dropped there, and sent again from here.
+    """Delays packets. Arriving ones wait in the kernel. Leaving ones are dropped there, and sent again from here.
 
     While the kernel holds a packet of a local socket, TCP sends hardly any more on it (TCP small queues).
     """
@@ -33,16 +33,16 @@ class Held:
         self._latest: dict[object, int] = {}  # when the last packet of each flow is due, in monotonic ns
 
     def hold(self, packet: Packet, due: int, flow: object) -> None:
-        """Passes it on at `due`, in monotonic ns, but after the earlier packets of its `flow`."""
+        """Passes the packet on at `due`, in monotonic ns, but after the earlier packets of its `flow`."""
         if packet.leaves or self._bytes > MAX_HELD:
             self._queue.drop(packet)
         if self._bytes <= MAX_HELD:
             due = self._latest[flow] = max(due, self._latest.get(flow, 0) + 1)
             self._packets[packet.id] = packet
             self._bytes += len(packet.data)
-            self._loop.at(due, partial(self._due, packet.id, flow, due))
+            self._loop.at(due, partial(self._release_due_packet, packet.id, flow, due))
 
-    def _due(self, id: int, flow: object, due: int) -> None:
+    def _release_due_packet(self, id: int, flow: object, due: int) -> None:
         if self._latest.get(flow) == due:
             del self._latest[flow]
         if id in self._packets:
@@ -57,13 +57,13 @@ class Held:
             self._queue.accept(packet)
 
     def release(self) -> None:
-        """Passes on all of them now."""
+        """Passes on all held packets now."""
         self._latest.clear()
         for id in list(self._packets):
             self._pass_on(id)
 
 
-def leaving(rank: int, rules: list[str]) -> list[str]:
+def output_chains(rank: int, rules: list[str]) -> list[str]:
     """The nftables chains in which `rules` queue packets that leave.
 
     A packet meets the rules of several processes in the order of their ranks, and those of each process once.

@@ -48,10 +48,10 @@ class Stage:
         return False
 
     def start(self, before: "Stage | None") -> None:
-        """To be called when the stage joins the chain. `before` is its predecessor if the toxic was updated."""
+        """Sets the stage up when it joins the chain. `before` is its predecessor if the toxic was updated."""
 
     def count(self) -> None:
-        """To be called when the toxic changes the traffic. Counts each datagram, and a connection once."""
+        """Counts a hit when the toxic changes the traffic: each datagram, but a connection only once."""
         if self.flow.datagrams:
             self.toxic.hits.count += 1
         else:
@@ -64,10 +64,10 @@ class Stage:
         self.next.end()
 
     def waits(self) -> None:
-        """To be called when something happens at the source of a flow that is held."""
+        """Does nothing here. It is called when something happens at the source of a flow that is held."""
 
     def release(self) -> None:
-        """To be called when the stage leaves the chain. Passes on at once what it holds."""
+        """Passes on at once what the stage holds, when it leaves the chain."""
         self.stop()
 
     def stop(self) -> None:

@@ -23,9 +23,9 @@ class QueueStage(Stage):
             self.flow.pending += len(data)
         self.waiting.append((due, data))
         if self._timer is None:
-            self._timer = self.flow.loop.at(due, self._run)
+            self._timer = self.flow.loop.at(due, self._pass_on_due_data)
 
-    def _run(self) -> None:
+    def _pass_on_due_data(self) -> None:
         self._timer = None
         waiting, now = self.waiting, self.flow.loop.instant()
         for _ in range(MAX_BATCH):
@@ -33,7 +33,7 @@ class QueueStage(Stage):
                 break
             self._pass_on(waiting.popleft()[1])
         if waiting:
-            self._timer = self.flow.loop.at(waiting[0][0], self._run)
+            self._timer = self.flow.loop.at(waiting[0][0], self._pass_on_due_data)
         self.flow.resume()
 
     def _pass_on(self, data: bytes | None) -> None:

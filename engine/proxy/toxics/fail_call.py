@@ -108,7 +108,7 @@ class FailCall(RequestStage):
         if self._lacks_body and self._tracer.awaits_mark(self._exchange):
             self._head = _WaitingHead(named, data, self.flow.loop.after(BODY_TIMEOUT, self._pass_head))
             return None
-        return self._begin(named, data)
+        return self._begin_exchange(named, data)
 
     def end(self) -> None:
         self._pass_head()
@@ -118,9 +118,9 @@ class FailCall(RequestStage):
         head, self._head = self._head, None
         if head:
             head.timer.cancel()
-            self._begin(head.named, head.data + body)
+            self._begin_exchange(head.named, head.data + body)
 
-    def _begin(self, named: Named, data: bytes) -> None:
+    def _begin_exchange(self, named: Named, data: bytes) -> None:
         assert self._exchange
         aim = self._tracer.pick(self._exchange, named)
         is_possible = aim is not None and (aim["how"] != SERVER_ERROR or named.refusal is not None)
@@ -141,12 +141,12 @@ class FailCall(RequestStage):
 
     def _pass(self, data: bytes) -> None:
         if self._quiet is not None:
-            self._wait()
+            self._restart_quiet_timer()
         if self._how != SERVER_ERROR:
             self.next.take(data)
 
     def _note_obstacle(self, what: str) -> None:
-        """A refused certificate is the more exact reason."""
+        """Notes why a call passed unchanged, unless there is a more exact reason already, such as a refused certificate."""
         if not self.toxic.attributes["each"]:
             self.toxic.hits.obstacle = self.toxic.hits.obstacle or OBSTACLES[what]
 
@@ -171,10 +171,10 @@ class FailCall(RequestStage):
             self.next.take(refusal.instead) if refusal.instead else self._back.take(refusal.reply)
         else:
             self._error = refusal.reply
-            self._wait()
+            self._restart_quiet_timer()
 
-    def answered(self, data: bytes) -> bool:
-        """Returns whether this data of the dependency may pass."""
+    def filter_answer(self, data: bytes) -> bool:
+        """Reads data from the dependency, and returns whether it may pass on to the caller."""
         if self.flow.connection.http2 is not None:
             return True
         if self._reader.received(data):
@@ -185,7 +185,7 @@ class FailCall(RequestStage):
             return True
         self._withheld += len(data)
         if self._quiet is not None and self._withheld < MAX_HELD:  # only silence tells its end
-            self._wait()
+            self._restart_quiet_timer()
         if self._cut:
             self._cut.take(data)
         return False
@@ -208,10 +208,10 @@ class FailCall(RequestStage):
         if self._how == RESPONSE_CUT:
             self._cut = cuts.Cut(loop, cuts.Events(), self._send, self._end_cut)
         self._note_hit()
-        self._wait()
+        self._restart_quiet_timer()
 
     def closed(self) -> bool:
-        """Returns whether the dependency's close may pass."""
+        """Ends a cut when the dependency closes, and returns whether that close may pass on to the caller."""
         if self._cut:
             self._cut.end()
         return not self.is_failing
@@ -220,7 +220,7 @@ class FailCall(RequestStage):
     def is_failing(self) -> bool:
         return self._quiet is not None or self._cut is not None
 
-    def _wait(self) -> None:
+    def _restart_quiet_timer(self) -> None:
         if self._quiet is not None:
             self._quiet.cancel()
         quiet = QUIET_IN_TLS if self._reader.is_encrypted else QUIET
@@ -229,8 +229,9 @@ class FailCall(RequestStage):
         self._quiet = self.flow.loop.after(quiet, self._finish)
 
     def _finish(self) -> None:
+        """Ends the failing exchange once the connection is quiet: it resets, completes the cut, or sends the error."""
         if self.flow.pending or self.flow.backlog:
-            return self._wait()
+            return self._restart_quiet_timer()
         if self._reader.is_encrypted:
             with suppress(OSError):
                 self.flow.loop.after(LINGER, self._back.flow.source.dup().close)
@@ -265,7 +266,7 @@ class FailCall(RequestStage):
         return bool(self._stream and self._stream.may_fail)
 
     def count(self) -> None:
-        """A lost response counts when it arrives."""
+        """Counts nothing here: a request counts when its fault takes effect, as when a lost response arrives."""
 
     def hit_stream(self, session: Http2Session, block: Block) -> None:
         assert self._stream
@@ -307,7 +308,7 @@ class _Back(Stage):
         self._reading: FailCall | None = reading
 
     def take(self, data: bytes) -> None:
-        if self._reading is None or self._reading.answered(data):
+        if self._reading is None or self._reading.filter_answer(data):
             self.next.take(data)
 
     def end(self) -> None:

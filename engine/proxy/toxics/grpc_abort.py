@@ -33,4 +33,4 @@ class GrpcAbort(RequestStage):
     def hit_stream(self, session: Http2Session, block: Block) -> None:
         attributes = self.toxic.attributes
         message = quote(attributes["message"], safe=UNESCAPED)
-        session.answer(block, grpc.error(attributes["code"], message.encode()))
+        session.answer(block, grpc.error_response(attributes["code"], message.encode()))

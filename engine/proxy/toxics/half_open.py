@@ -2,7 +2,7 @@ import socket
 from contextlib import closing, suppress
 from typing import ClassVar
 
-from engine.host.network.segments import Ends, packed
+from engine.host.network.segments import Ends, pack_address
 from engine.host.network.tcp_sockets import ESTABLISHED, Sockets
 from engine.proxy._handshakes import ignore_packets
 from engine.proxy.links.connection import Connection
@@ -84,4 +84,4 @@ def _state(end: socket.socket) -> int:
 
 def _ends_of_peer(end: socket.socket) -> Ends:
     peer, own = end.getpeername(), end.getsockname()
-    return Ends(packed(peer[0]) or b"", peer[1], packed(own[0]) or b"", own[1])
+    return Ends(pack_address(peer[0]) or b"", peer[1], pack_address(own[0]) or b"", own[1])

@@ -49,17 +49,17 @@ class LoseResponse(RequestStage):
         self.next.take(data)
 
     def count(self) -> None:
-        """A request counts when its answer arrives, which shows that it was delivered."""
+        """Counts nothing here: a request counts when its answer arrives, which shows that it was delivered."""
 
     def hit_stream(self, session: Http2Session, block: Block) -> None:
         hits, resets = self.toxic.hits, self.toxic.attributes["reset"]
 
-        def answered() -> None:
+        def on_answer() -> None:
             hits.count += 1
             if resets:
                 session.reset_lost(block.stream)
 
-        session.lose(block, self.toxic.name, answered)
+        session.lose(block, self.toxic.name, on_answer)
 
     def end(self) -> None:
         self.next.end()
@@ -126,7 +126,7 @@ class _Gate(Stage):
             return  # no file is left
 
     def open(self) -> None:
-        """To be called when the toxic is gone."""
+        """Removes the gate once its toxic is gone, or resets the connection if an answer was dropped."""
         connection = self.flow.connection
         if connection.closed:
             return

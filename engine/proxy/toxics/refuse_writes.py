@@ -52,6 +52,7 @@ class RefuseWrites(Stage):
         return self.next.take(passed) if passed else None
 
     def answered(self, data: bytes) -> bytes:
+        """Passes data from the dependency through the session, and returns what the caller is to get."""
         if self._session:
             data = self._session.answered(data)
             self._count(self._session)

@@ -70,11 +70,11 @@ class Api:
             case ["proxies"]:
                 return {"GET": self._index, "POST": self._create}
             case ["proxies", name] if name:
-                return self._proxy(name)
+                return self._proxy_handlers(name)
             case ["proxies", name, "toxics"] if name:
-                return self._toxics(name)
+                return self._toxic_list_handlers(name)
             case ["proxies", name, "toxics", toxic] if name and toxic:
-                return self._toxic(name, toxic)
+                return self._toxic_handlers(name, toxic)
         return None
 
     def _index(self, _: bytes) -> Answer:
@@ -91,7 +91,7 @@ class Api:
         self._proxies.reset()
         return 204, None
 
-    def _proxy(self, name: str) -> dict[str, Callable[[bytes], Answer]]:
+    def _proxy_handlers(self, name: str) -> dict[str, Callable[[bytes], Answer]]:
         def update(body: bytes) -> Answer:
             self._proxies.get(name)
             return 200, bodies.of_proxy(self._proxies.update(name, bodies.parse(body)))
@@ -107,7 +107,7 @@ class Api:
             "DELETE": delete,
         }
 
-    def _toxics(self, name: str) -> dict[str, Callable[[bytes], Answer]]:
+    def _toxic_list_handlers(self, name: str) -> dict[str, Callable[[bytes], Answer]]:
         def add(body: bytes) -> Answer:
             self._proxies.get(name)
             return 200, bodies.of_toxic(self._proxies.add_toxic(name, bodies.parse(body)))
@@ -117,7 +117,7 @@ class Api:
             "POST": add,
         }
 
-    def _toxic(self, name: str, toxic: str) -> dict[str, Callable[[bytes], Answer]]:
+    def _toxic_handlers(self, name: str, toxic: str) -> dict[str, Callable[[bytes], Answer]]:
         def update(body: bytes) -> Answer:
             self._proxies.toxic(name, toxic)
             return 200, bodies.of_toxic(self._proxies.update_toxic(name, toxic, bodies.parse(body)))

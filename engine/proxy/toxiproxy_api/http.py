@@ -35,8 +35,8 @@ def take_request(received: bytearray) -> Request | None:
             raise BadRequest(HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE, "the head is too long")
         return None
     first, *lines = bytes(received[:end]).decode("latin-1").split("\r\n")
-    method, target, version = _first_line(first)
-    headers = dict(_header(line) for line in lines)
+    method, target, version = _parse_request_line(first)
+    headers = dict(_parse_header(line) for line in lines)
     body = _body(received, end + 4, headers)
     if body is None:
         return None
@@ -48,7 +48,7 @@ def take_request(received: bytearray) -> Request | None:
     return Request(method, path, headers, content, keep)
 
 
-def _first_line(line: str) -> tuple[str, str, str]:
+def _parse_request_line(line: str) -> tuple[str, str, str]:
     words = line.split(" ")
     if len(words) != 3 or not words[0].isalpha() or not words[1].startswith("/"):
         raise BadRequest(HTTPStatus.BAD_REQUEST, "malformed request")
@@ -57,7 +57,7 @@ def _first_line(line: str) -> tuple[str, str, str]:
     return words[0], words[1], words[2]
 
 
-def _header(line: str) -> tuple[str, str]:
+def _parse_header(line: str) -> tuple[str, str]:
     name, colon, value = line.partition(":")
     if not colon or not name or name != name.strip():
         raise BadRequest(HTTPStatus.BAD_REQUEST, "malformed header")
@@ -69,7 +69,7 @@ def _body(received: bytearray, start: int, headers: dict[str, str]) -> tuple[byt
     if "transfer-encoding" in headers:
         if headers["transfer-encoding"].lower() != "chunked" or "content-length" in headers:
             raise BadRequest(HTTPStatus.BAD_REQUEST, "unsupported transfer encoding")
-        return _chunked(received, start)
+        return _read_chunked_body(received, start)
     length = headers.get("content-length", "0")
     if not (length.isascii() and length.isdigit()):
         raise BadRequest(HTTPStatus.BAD_REQUEST, "bad Content-Length")
@@ -79,7 +79,7 @@ def _body(received: bytearray, start: int, headers: dict[str, str]) -> tuple[byt
     return (bytes(received[start:end]), end) if len(received) >= end else None
 
 
-def _chunked(received: bytearray, start: int) -> tuple[bytes, int] | None:
+def _read_chunked_body(received: bytearray, start: int) -> tuple[bytes, int] | None:
     body = bytearray()
     while True:
         try:
@@ -103,7 +103,7 @@ def _chunked(received: bytearray, start: int) -> tuple[bytes, int] | None:
 
 
 def answer(status: int, content: Any = None, *, kind: str = "application/json", keep: bool = True) -> bytes:
-    """`content` is a text, or data for JSON; None sends no body."""
+    """Returns the bytes of an HTTP response. `content` is a text or data for JSON, and None sends no body."""
     body = b"" if content is None else content.encode() if isinstance(content, str) else _json(content)
     lines = [f"HTTP/1.1 {status} {HTTPStatus(status).phrase}"]
     if status != HTTPStatus.NO_CONTENT:

@@ -33,13 +33,13 @@ class Proxies:
 
     def create(self, body: Any) -> Link:
         fields = mapping(body)
-        link, enabled = self._read(fields), field(fields, "enabled", True)
+        link, enabled = self._parse_link(fields), field(fields, "enabled", True)
         if link.name in self._links:
             raise refusals.proxy_exists()
         return self._add(link, enabled)
 
     def update(self, name: str, body: Any) -> Link:
-        """A new address closes the open connections."""
+        """Changes a proxy's addresses, or enables or disables it. A new address closes the open connections."""
         link, fields = self.get(name), mapping(body)
         listen, upstream = field(fields, "listen", link.listen), field(fields, "upstream", link.upstream)
         enabled = field(fields, "enabled", link.enabled)
@@ -57,14 +57,16 @@ class Proxies:
         del self._links[name]
 
     def populate(self, body: Any) -> tuple[list[Link], Refusal | None]:
-        """The proxies that it created or kept, and the refusal at which it stopped."""
+        """Creates or replaces the listed proxies. Returns those that are done, and the refusal at which it stopped, if
+        any.
+        """
         if body is None:
             body = []
         if not isinstance(body, list):
             return [], refusals.bad_body("a list of proxies is expected")
         done: list[Link] = []
         try:
-            wanted = [self._wanted(number, mapping(proxy)) for number, proxy in enumerate(body, 1)]
+            wanted = [self._parse_list_entry(number, mapping(proxy)) for number, proxy in enumerate(body, 1)]
             for link, enabled in wanted:
                 done.append(self._replace(link, enabled))
         except Refusal as refusal:
@@ -103,21 +105,23 @@ class Proxies:
     def remove_toxic(self, name: str, toxic: str) -> None:
         self.get(name).remove(self.toxic(name, toxic))
 
-    def _read(self, fields: Json, where: str = "") -> Link:
+    def _parse_link(self, fields: Json, where: str = "") -> Link:
         name, upstream = field(fields, "name", ""), field(fields, "upstream", "")
         for label, value in (("name", name), ("upstream", upstream)):
             if not value:
-                raise refusals.missing(label + where)
+                raise refusals.missing_field(label + where)
         protocol = field(fields, "protocol", "tcp")
         if protocol not in PROTOCOLS:
             raise refusals.bad_body(f"protocol must be one of {', '.join(PROTOCOLS)}")
         return PROTOCOLS[protocol](name, field(fields, "listen", ""), upstream, self._loop, self._resolver)
 
-    def _wanted(self, number: int, fields: Json) -> tuple[Link, bool]:
-        return self._read(fields, f" at proxy {number}"), field(fields, "enabled", True)
+    def _parse_list_entry(self, number: int, fields: Json) -> tuple[Link, bool]:
+        return self._parse_link(fields, f" at proxy {number}"), field(fields, "enabled", True)
 
     def _replace(self, link: Link, enabled: bool) -> Link:
-        """Keeps a proxy with the same addresses, and its connections and toxics."""
+        """Puts `link` in place of the proxy with its name. One with the same addresses stays, with its connections and
+        toxics.
+        """
         old = self._links.get(link.name)
         if (
             old is not None

@@ -10,7 +10,7 @@ class Refusal(Exception):
         super().__init__(self.title)
 
     def body(self) -> dict[str, object]:
-        """Clients of Toxiproxy 2.1 and later read `error`, older ones `title`."""
+        """Returns the JSON of the error. Clients of Toxiproxy 2.1 and later read `error`, and older ones `title`."""
         return {"error": self.title, "title": self.title, "status": int(self.status)}
 
 
@@ -18,7 +18,7 @@ def bad_body(detail: str) -> Refusal:
     return Refusal(HTTPStatus.BAD_REQUEST, "bad request body", detail)
 
 
-def missing(field: str) -> Refusal:
+def missing_field(field: str) -> Refusal:
     return Refusal(HTTPStatus.BAD_REQUEST, "missing required field", field)
 
 

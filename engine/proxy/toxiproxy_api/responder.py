@@ -48,13 +48,13 @@ class _Client:
         if client.family != socket.AF_UNIX:
             client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         loop.watch(client.fileno(), self._handle)
-        self._timer = loop.after(IDLE_TIMEOUT, self._check)
+        self._timer = loop.after(IDLE_TIMEOUT, self._close_if_idle)
 
-    def _check(self) -> None:
+    def _close_if_idle(self) -> None:
         if not self._active:
             return self._close()
         self._active = False
-        self._timer = self._loop.after(IDLE_TIMEOUT, self._check)
+        self._timer = self._loop.after(IDLE_TIMEOUT, self._close_if_idle)
         return None
 
     def _handle(self, mask: int) -> None:

@@ -11,7 +11,7 @@ from functools import cache
 from pathlib import Path
 
 from engine import state
-from engine.target import identity, join_address, split_address
+from engine.target import join_address, normalize_address, split_address
 
 HTTPS = 443
 LIFETIME = 7 * 86400  # seconds
@@ -54,15 +54,15 @@ def read_host(text: str) -> str:
 
 
 def covers(hosts: Iterable[str], addresses: Iterable[str]) -> bool:
-    return not set(map(_same, hosts)).isdisjoint(map(_same, addresses))
+    return not set(map(_normalize_address, hosts)).isdisjoint(map(_normalize_address, addresses))
 
 
-def _same(address: str) -> str:
-    return identity(address.lower().replace("[::1]:", "localhost:"))
+def _normalize_address(address: str) -> str:
+    return normalize_address(address.lower().replace("[::1]:", "localhost:"))
 
 
-def stored() -> Grant | None:
-    """The grant of the command `trust`."""
+def stored_grant() -> Grant | None:
+    """Returns the grant that the command `trust` has stored, or None."""
     file = state.root() / STORED
     try:
         return _read(file, file.stat().st_mtime_ns)

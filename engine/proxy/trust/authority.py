@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from engine.host.network.segments import packed
+from engine.host.network.segments import pack_address
 from engine.proxy.trust import LIFETIME, Grant
 from engine.target import split_address
 
@@ -25,13 +25,13 @@ _USAGES = (
 def issue(hosts: Sequence[str], roots: str) -> Grant:
     names = [split_address(host)[0] for host in hosts]
     names = list(dict.fromkeys(names if {*names}.isdisjoint(LOOPBACK) else [*names, *LOOPBACK]))
-    domains = [x509.DNSName(name) for name in names if not packed(name)]
-    numbers = [name for name in names if packed(name)]
+    domains = [x509.DNSName(name) for name in names if not pack_address(name)]
+    numbers = [name for name in names if pack_address(name)]
     expires = time.time() + LIFETIME
     signer, key = (ec.generate_private_key(ec.SECP256R1()) for _ in range(2))
     issuer = _name(f"chaosboard test CA {x509.random_serial_number():x}"[:27])
 
-    def signed(
+    def sign_certificate(
         subject: x509.Name,
         own: ec.EllipticCurvePrivateKey,
         usage: str,
@@ -59,7 +59,7 @@ def issue(hosts: Sequence[str], roots: str) -> Grant:
         *(domains or [x509.DNSName("invalid")]),
         *(x509.IPAddress(ipaddress.ip_network(number)) for number in numbers or ["0.0.0.0"]),
     ]
-    authority = signed(
+    authority = sign_certificate(
         issuer,
         signer,
         "key_cert_sign",
@@ -67,7 +67,7 @@ def issue(hosts: Sequence[str], roots: str) -> Grant:
         (x509.NameConstraints(permitted, None), True),
     )
     addresses = [x509.IPAddress(ipaddress.ip_address(number)) for number in numbers]
-    certificate = signed(
+    certificate = sign_certificate(
         _name("chaosboard"),
         key,
         "digital_signature",

@@ -46,7 +46,7 @@ def write(hosts: Sequence[str], folder: Path, caller: Caller) -> Grant:
     for name in re.findall(r"\$\{(\w+):?[-=][^}]", " ".join([*caller.command, caller.scripts()])):
         if name in caller.changed and not caller.environ.get(name):
             caller.warnings.append(HIDDEN.format(name))
-    grant.roots = certificates.joined([*defaults[FILE], *copies.roots])
+    grant.roots = certificates.join_pem([*defaults[FILE], *copies.roots])
     return grant
 
 
@@ -59,13 +59,13 @@ def add_overriding(folder: Path, caller: Caller) -> None:
             )
             copies = Copies(folder, (folder / CA).read_text())
             caller.changed[name] = copies.of_certificates(
-                f"{name.lower()}.pem", [*own, *certificates.usual()]
+                f"{name.lower()}.pem", [*own, *certificates.default_roots()]
             )
 
 
 def _defaults(environ: Mapping[str, str]) -> dict[str, list[str]]:
     """What the clients of each variable trust while it is unset."""
-    usual = certificates.usual()
+    usual = certificates.default_roots()
 
     def in_folders(name: str) -> list[str]:
         return [pem for folder in environ.get(name, "").split(":") for pem in certificates.in_folder(folder)]

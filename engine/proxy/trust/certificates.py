@@ -29,17 +29,19 @@ def in_folder(folder: str) -> list[str]:
     return [pem for file in _entries(folder) if _HASHED.fullmatch(file.name) for pem in in_file(file)]
 
 
-def usual() -> list[str]:
+def default_roots() -> list[str]:
     """The roots of the system, and those of certifi, which some clients have instead."""
     return [pem for file in (*system_certificates.BUNDLES, certifi.where()) for pem in in_file(file)]
 
 
-def joined(certificates: Iterable[str]) -> str:
+def join_pem(certificates: Iterable[str]) -> str:
     return "".join(f"{pem.strip()}\n" for pem in dict.fromkeys(certificates))
 
 
 class Copies:
-    """Writes into `folder`. `roots` collects all that it has copied."""
+    """Writes copies of certificate stores into `folder`, each with chaosboard's CA. `roots` collects all that it has
+    copied.
+    """
 
     def __init__(self, folder: Path, authority: str) -> None:
         self._folder, self._authority = folder, authority
@@ -50,10 +52,12 @@ class Copies:
         return [*certificates, self._authority]
 
     def of_certificates(self, name: str, certificates: Sequence[str]) -> str:
-        return self.publish(name, joined(self.with_authority(certificates)).encode())
+        return self.publish(name, join_pem(self.with_authority(certificates)).encode())
 
     def of_folder(self, name: str, source: str) -> str:
-        """Keeps the names of the files: OpenSSL looks a certificate up by them."""
+        """Copies a folder of certificates, adds the CA, and returns the copy's path. The files keep their names, by which
+        OpenSSL finds them.
+        """
         files = {file.name: in_file(file) for file in _entries(source)}
         self.roots += in_folder(source)
         files[f"{_subject_hash(self._authority)}.0"] = [self._authority]
@@ -61,7 +65,7 @@ class Copies:
         copy.chmod(0o755)
         for file, certificates in files.items():
             if certificates:
-                self.publish(f"{name}/{file}", joined(certificates).encode())
+                self.publish(f"{name}/{file}", join_pem(certificates).encode())
         return str(copy)
 
     def publish(self, name: str, content: bytes) -> str:
@@ -77,7 +81,9 @@ def _entries(folder: str) -> list[Path]:
 
 
 def _subject_hash(authority: str) -> str:
-    """As `openssl x509 -hash` prints it: of the subject in lower case, without its two bytes of type and length."""
+    """Returns the hash that `openssl x509 -hash` prints: of the subject in lower case, without its two bytes of type and
+    length.
+    """
     subject = x509.load_pem_x509_certificate(authority.encode()).subject
     lowered = x509.Name([x509.NameAttribute(each.oid, each.value.lower()) for each in subject])
     return hashlib.sha1(lowered.public_bytes()[2:], usedforsecurity=False).digest()[:4][::-1].hex()

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from engine import state
 from engine.errors import BadInput, Problem
 from engine.formats.text import join
-from engine.proxy.trust import PUBLIC, STORED, read_host, stored
+from engine.proxy.trust import PUBLIC, STORED, read_host, stored_grant
 from engine.proxy.trust.caller import Caller
 
 CAVEATS = (
@@ -28,7 +28,7 @@ def trust(arguments: Namespace) -> int:
     if arguments.revoke:  # the bundles stay, since running processes read their usual roots there
         (root / STORED).unlink(missing_ok=True)
     if not arguments.hosts:
-        hosts = grant.current if (grant := stored()) else []
+        hosts = grant.current if (grant := stored_grant()) else []
         print(
             f"Faults may decrypt calls to {join(hosts)}."
             if hosts

@@ -34,7 +34,7 @@ class _Peer:
         self._unsent: list[bytes | None] = []  # until the handshake is done; None is the end
 
     def receive(self, data: bytes) -> bytes:
-        """Returns the plain text. Raises SSLError."""
+        """Takes encrypted data from the peer, and returns its plain text. Raises SSLError."""
         self.incoming.write(data)
         pieces = []
         with suppress(ssl.SSLWantReadError):
@@ -72,7 +72,9 @@ class _Peer:
 
 
 class Decryption:
-    """`follow_http2` is called before any plain text passes, if both sides have chosen that protocol."""
+    """Ends the client's TLS in the proxy. `follow_http2` is called before any plain text passes, if both sides have
+    chosen HTTP/2.
+    """
 
     def __init__(
         self,
@@ -88,7 +90,7 @@ class Decryption:
         for flow, source, sink in ((up, self._client, self._server), (down, self._server, self._client)):
             chain.insert(flow, _Decrypt(flow, self, source))
             chain.insert(flow, _Encrypt(flow, sink))
-        context = _verifying(grant.roots)
+        context = _client_context(grant.roots)
         context.set_alpn_protocols(protocols)  # each connection copies them
         self._server.tls = context.wrap_bio(self._server.incoming, self._server.outgoing, False, caller[0])
         self.receive(self._server, b"")
@@ -102,7 +104,7 @@ class Decryption:
             if peer is self._server and not peer.has_spoken:
                 why = UNVERIFIED if isinstance(error, ssl.SSLCertVerificationError) else FAILED
                 self._refuse(why.format(self._caller[0], getattr(error, "verify_message", error.reason)))
-            self.ended(peer)
+            self.note_end(peer)
             peer.flow.connection.abort()
             return b""
         if self._client.has_spoken:
@@ -111,15 +113,17 @@ class Decryption:
 
     def _greet_client(self, protocol: str | None) -> None:
         client = self._client
-        client.tls = _serving(self._grant.certificate, protocol).wrap_bio(
+        client.tls = _server_context(self._grant.certificate, protocol).wrap_bio(
             client.incoming, client.outgoing, True
         )
         if protocol == "h2":
             self._follow_http2()
         client.receive(b"")
 
-    def ended(self, peer: _Peer) -> None:
-        """Node.js checks a certificate after the handshake, and then only closes."""
+    def note_end(self, peer: _Peer) -> None:
+        """Notes that a peer has closed. A client that does so before its first data distrusts our certificate, as Node.js
+        shows only that way.
+        """
         (self._server if peer is self._client else self._client).says_goodbye = peer.has_closed
         if peer is self._client and peer.tls and self._caller not in self._grant.accepted:
             self._refuse(DISTRUSTED.format(self._caller[0]))
@@ -154,12 +158,12 @@ class _Decrypt(_Edge):
     def end(self) -> None:
         if not self._has_ended:
             self._has_ended = True
-            self._decryption.ended(self._peer)
+            self._decryption.note_end(self._peer)
             self.next.end() if self._peer.is_ready else self.flow.connection.abort()
 
     def stop(self) -> None:
         if self._peer.is_ready and _has_reset(self.flow.source):
-            self._decryption.ended(self._peer)
+            self._decryption.note_end(self._peer)
 
 
 class _Encrypt(_Edge):
@@ -177,7 +181,7 @@ def _has_reset(end: socket.socket) -> bool:
 
 
 @lru_cache(2)
-def _verifying(roots: str) -> ssl.SSLContext:
+def _client_context(roots: str) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     if roots:
         context.load_verify_locations(cadata=roots)
@@ -187,8 +191,8 @@ def _verifying(roots: str) -> ssl.SSLContext:
 
 
 @lru_cache(6)
-def _serving(certificate: str, protocol: str | None) -> ssl.SSLContext:
-    """The key is handed over in memory."""
+def _server_context(certificate: str, protocol: str | None) -> ssl.SSLContext:
+    """Returns a TLS server context for the certificate and its key, which never touch the disk."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     with open(descriptors.of_memory("certificate"), "w") as file:
         print(certificate, file=file, flush=True)

@@ -18,7 +18,7 @@ def is_whole(data: bytes) -> bool:
 
 
 def protocols(data: bytes) -> list[str]:
-    """Those that the client offers and the proxy can read."""
+    """Returns the protocols that a ClientHello offers by ALPN and that the proxy can read."""
     listed, offered = (
         next((body for kind, body in first_packets.extensions(data) if kind == _ALPN), b"")[2:],
         [],

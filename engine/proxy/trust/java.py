@@ -26,6 +26,7 @@ _DEFAULT_STORES = [f"{jre}lib/security/{name}" for jre in ("", "jre/") for name 
 
 
 def extend(caller: Caller, copies: certificates.Copies) -> None:
+    """Changes the caller's command and variables so that Java reads copies of its trust stores with the CA in them."""
     options = {OPTIONS: ""} | {
         name: _OURS.sub("", value).strip()
         for name, value in caller.environ.items()
@@ -64,7 +65,7 @@ def extend(caller: Caller, copies: certificates.Copies) -> None:
 
 
 def _default_roots(caller: Caller, scripts: str, passwords: Sequence[str]) -> list[str]:
-    """Those of each Java that the caller may start."""
+    """Returns the certificates in the default trust store of each Java that the caller may start."""
 
     def roots_of(java: str) -> list[str]:
         home = Path(java).resolve().parent.parent
@@ -83,7 +84,7 @@ def _default_roots(caller: Caller, scripts: str, passwords: Sequence[str]) -> li
         roots += roots_of(f"{home}/bin/java")
     if java := shutil.which("java", path=caller.environ.get("PATH")):
         roots += roots_of(java)
-    return roots or certificates.usual()
+    return roots or certificates.default_roots()
 
 
 def _values(option: str, words: Sequence[str]) -> list[str]:
@@ -91,7 +92,7 @@ def _values(option: str, words: Sequence[str]) -> list[str]:
 
 
 def _split(options: str) -> list[str]:
-    """As the JVM does: quotes hold a word together, and nothing escapes."""
+    """Splits options into words as the JVM does: quotes hold a word together, and nothing escapes."""
     return [
         re.sub(r"""(["'])(.*?)\1""", r"\2", word)
         for word in re.findall(r"""(?:"[^"\n]*"|'[^'\n]*'|\S)+""", options)

@@ -21,11 +21,14 @@ def read(file: Path, passwords: Sequence[str]) -> list[str]:
     """The certificates of a store in JKS or PKCS #12; none if it does not open."""
     for password in (None, *map(os.fsencode, passwords)) if os.path.isfile(file) else ():
         with suppress(OSError, ValueError, UnsupportedAlgorithm), warnings.catch_warnings(action="ignore"):
-            return [ssl.DER_cert_to_PEM_cert(each).strip() for each in _opened(file.read_bytes(), password)]
+            return [
+                ssl.DER_cert_to_PEM_cert(each).strip()
+                for each in _extract_certificates(file.read_bytes(), password)
+            ]
     return []
 
 
-def _opened(store: bytes, password: bytes | None) -> list[bytes]:
+def _extract_certificates(store: bytes, password: bytes | None) -> list[bytes]:
     if store.startswith(_JKS):
         return [store[m.end() : m.end() + int.from_bytes(m[1], "big")] for m in _IN_JKS.finditer(store)]
     loaded = pkcs12.load_pkcs12(store, password)
@@ -34,7 +37,7 @@ def _opened(store: bytes, password: bytes | None) -> list[bytes]:
 
 
 def serialize(certificates: Sequence[str]) -> bytes:
-    """A store that Java opens with any password and with none, as the type PKCS12 or JKS."""
+    """Returns a trust store with these certificates, which Java opens with any password or none, as PKCS12 or JKS."""
     entries = []
     for number, pem in enumerate(dict.fromkeys(certificates)):
         with suppress(ValueError), warnings.catch_warnings(action="ignore"):  # old roots break newer rules
@@ -44,7 +47,7 @@ def serialize(certificates: Sequence[str]) -> bytes:
 
 
 def _without_mac(store: bytes) -> bytes:
-    """A store is a DER sequence of version, content and MAC (RFC 7292, 4). Only the optional MAC needs the password."""
+    """Removes the optional MAC from a PKCS #12 store (RFC 7292, 4), since only that needs the password."""
     start, _ = _value(store, 0)
     _, end = _value(store, start + _VERSION)
     size = (end - start).to_bytes(((end - start).bit_length() + 7) // 8, "big")

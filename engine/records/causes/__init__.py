@@ -5,7 +5,7 @@ from typing import Self
 
 from engine.records.causes import aborts
 
-__all__ = ["OF_STATUS", "Cause", "Reason", "aborts", "cause_of", "reworded", "subject_of"]
+__all__ = ["OF_STATUS", "Cause", "Reason", "aborts", "cause_of", "subject_of", "with_same_cause"]
 
 
 class Cause(StrEnum):
@@ -98,6 +98,6 @@ def subject_of(text: str) -> str:
     return text.subject if isinstance(text, Reason) else ""
 
 
-def reworded(old: str, text: str) -> Reason:
+def with_same_cause(old: str, text: str) -> Reason:
     """Returns `text` with the cause of `old`."""
     return Reason(text, cause_of(old), subject_of(old))

@@ -46,8 +46,10 @@ class ExpensiveCheck:
         return " ".join([*sentences, "Check a cheaper path, such as a health page."])
 
 
-def find(experiment: Experiment, services: Sequence[Target]) -> list[ExpensiveCheck]:
-    """`services` begin with the target. An experiment with `pace` has chosen its intervals by their cost already."""
+def find_expensive_checks(experiment: Experiment, services: Sequence[Target]) -> list[ExpensiveCheck]:
+    """Measures the HTTP checks, and returns those to slow down or warn of. `services` begin with the target. An
+    experiment with `pace` has chosen its intervals by their cost already.
+    """
     states = [] if experiment.pace else [state for state in experiment.steady_state if state.kind == "http"]
     by_name = {service.name: service for service in services} | {"": services[0]}
     found = []
@@ -55,14 +57,14 @@ def find(experiment: Experiment, services: Sequence[Target]) -> list[ExpensiveCh
         service = by_name.get(state.service)
         if service is None or not service.nodes:
             continue
-        cost = asyncio.run(_cost(state, service.nodes[0]))
+        cost = asyncio.run(_measure_cost(state, service.nodes[0]))
         if cost > EXPENSIVE * state.every:
-            every = _interval(experiment, state, cost)
+            every = _affordable_interval(experiment, state, cost)
             found.append(ExpensiveCheck(state.name, service.name, cost, state.every, every))
     return [check for check in found if check.every > check.planned or check.overloads]
 
 
-def slowed(experiment: Experiment, checks: Sequence[ExpensiveCheck]) -> Experiment:
+def slow_down_checks(experiment: Experiment, checks: Sequence[ExpensiveCheck]) -> Experiment:
     intervals = {check.probe: check.every for check in checks}
     states = (
         replace(state, every=intervals.get(state.name, state.every)) for state in experiment.steady_state
@@ -70,8 +72,8 @@ def slowed(experiment: Experiment, checks: Sequence[ExpensiveCheck]) -> Experime
     return replace(experiment, steady_state=tuple(states))
 
 
-def _interval(experiment: Experiment, state: SteadyState, cost: float) -> float:
-    """Keeps enough checks for a verdict. An interval below the default was chosen on purpose, and stays."""
+def _affordable_interval(experiment: Experiment, state: SteadyState, cost: float) -> float:
+    """Returns a longer interval that keeps enough checks for a verdict. One below the default is deliberate, and stays."""
     if state.every < state.probe.usual_every:
         return state.every
     faults = (length for step in experiment.faults for _, length in step.windows(random.Random(0)))
@@ -81,8 +83,8 @@ def _interval(experiment: Experiment, state: SteadyState, cost: float) -> float:
     return max(state.every, math.floor(every * 10) / 10)
 
 
-async def _cost(state: SteadyState, node: Node) -> float:
-    """The time of a good check without the network's share; 0 for a cheap or failing check."""
+async def _measure_cost(state: SteadyState, node: Node) -> float:
+    """Returns the seconds of a good check without the network's share, or 0 for a cheap or failing check."""
     session = node_checks.CheckedSession(state.probe, node, state.timeout)
     times, network = [], 0.0
     with suppress(OSError):  # also a timeout
@@ -94,12 +96,12 @@ async def _cost(state: SteadyState, node: Node) -> float:
                 if times[-1] <= EXPENSIVE * state.every:
                     break
             else:
-                network = await _round_trip(node)
+                network = await _time_round_trip(node)
     await session.close()
     return max(0.0, min(times, default=0.0) - network)
 
 
-async def _round_trip(node: Node) -> float:
+async def _time_round_trip(node: Node) -> float:
     began = time.monotonic()
     _, writer = await open_connection(node.host, node.port)
     took = time.monotonic() - began

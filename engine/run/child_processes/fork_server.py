@@ -60,7 +60,7 @@ _server = _Server()
 def fork(
     module: str, part: str, state: Path, errors: IO[bytes], pass_fds: tuple[int, ...]
 ) -> Instrument | None:
-    """Returns None if the program must be started in the usual way."""
+    """Starts the module as a fork of the server. Returns None if it must be started in the usual way."""
     (its_input, stdin), (stdout, its_output) = os.pipe(), os.pipe()
     descriptors = {0: its_input, 1: its_output, 2: errors.fileno(), **{fd: fd for fd in pass_fds}}
     pid = None
@@ -72,7 +72,7 @@ def fork(
     return Instrument(pid, stdin, stdout) if pid else None
 
 
-def _load() -> None:
+def _preload_programs() -> None:
     for module in (*PROGRAMS, *LOADED_LATER):
         import_module(module)
     for module in PROGRAMS:
@@ -80,4 +80,4 @@ def _load() -> None:
 
 
 if __name__ == "__main__":
-    server.main(NAME, _load, IDLE_TIMEOUT)
+    server.main(NAME, _preload_programs, IDLE_TIMEOUT)

@@ -73,7 +73,7 @@ class FirstPasses:
             numbers += await asyncio.gather(
                 *(self._pass_until_success(track, user, slots) for user in others)
             )
-        player.wait_for_logins(timeouts.fitting(player.slowest_login) if measures_logins else 0.0)
+        player.wait_for_logins(timeouts.timeout_for(player.slowest_login) if measures_logins else 0.0)
         await self._heal_pools(track, slots)
         succeeded = [number for number in numbers if number is not None]
         await asyncio.gather(*(effect.prove(succeeded, player.journey.name) for effect in track.effects))
@@ -183,7 +183,7 @@ class FirstPasses:
 
         seconds_in_turn = sum(track.quickest * share for track, share in shares.items())
         if seconds_in_turn * capacity_search.needed_for(top_rate) > 1 and (
-            capacity := await capacity_search.lacking(top_rate, time_passes)
+            capacity := await capacity_search.measure_low_capacity(top_rate, time_passes)
         ):
             self.save_own_load(capacity=round(capacity, 3))
             raise EngineError(capacity_search.shortfall(capacity, top_rate))

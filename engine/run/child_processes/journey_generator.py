@@ -38,7 +38,7 @@ from engine.run.child_processes.journey_first_passes import FirstPasses
 from engine.run.child_processes.journey_orders import JourneyOrder, SweepOrder
 from engine.run.child_processes.journey_track import Track
 from engine.run.child_processes.observer_specs import JourneysSpec
-from engine.run.child_processes.parent_pipe import ParentPipe, give_up, say
+from engine.run.child_processes.parent_pipe import ParentPipe, give_up, tell_parent
 from engine.run.child_processes.ticker import LEAD_IN_NS, Ticker
 from engine.run.injection.burst import sending
 from engine.run.injection.closed_loop import loop
@@ -192,7 +192,7 @@ class JourneyGenerator:
         keep_pauses_short()
         self._last_ran_at = now_ns()
         self._start_tickers()
-        say("ready")
+        tell_parent("ready")
         while self._rolled_back_at is None:
             await asyncio.sleep(FLUSH_INTERVAL)  # the runner follows the files
             next_due = [ticker.next for ticker in self._tickers]
@@ -217,7 +217,7 @@ class JourneyGenerator:
         readings = (
             effect.read_early(
                 recorded.early_file(self._directory, track.number, i),
-                recorded.acknowledged(passes, track.number, track.marks).tolist(),
+                recorded.acknowledged_passes(passes, track.number, track.marks).tolist(),
             )
             for track in self._tracks
             for i, effect in enumerate(track.effects)
@@ -225,7 +225,7 @@ class JourneyGenerator:
         await asyncio.gather(*readings, return_exceptions=True)  # the analysis can do without them
         if self._open:
             await asyncio.wait(self._open, timeout=(now_ns() - began) / NS)
-        say("listed")
+        tell_parent("listed")
 
     def _switch_burst(self, kind: str) -> None:
         """Stops all bursts, and starts one of this `kind` for each journey. An empty `kind` starts none.
@@ -268,7 +268,7 @@ class JourneyGenerator:
         except Exception:  # the runner would wait in vain
             traceback.print_exc()
             os._exit(1)
-        say("through")
+        tell_parent("through")
 
     def _start_tickers(self) -> None:
         """Schedules each journey at its current rate.
@@ -365,13 +365,15 @@ class JourneyGenerator:
         self._flush(now_ns())
         passes = samples.load(self._directory / recorded.PASSES)
         readings = [
-            track.read_effects(recorded.acknowledged(passes, track.number, track.marks), rolled_back)
+            track.read_effects(recorded.acknowledged_passes(passes, track.number, track.marks), rolled_back)
             for track in self._tracks
         ]
         since = now_ns()
         await self._wait_for(asyncio.gather(*readings))
         if not self._is_in_a_hurry:
-            failed = {track: recorded.failed(passes, track.number, track.marks) for track in self._tracks}
+            failed = {
+                track: recorded.failed_passes(passes, track.number, track.marks) for track in self._tracks
+            }
             await self._wait_for(
                 asyncio.gather(*(track.settle_effects(failed[track], since) for track in failed))
             )
@@ -452,7 +454,7 @@ async def main(pipe: ParentPipe, spec: JourneysSpec) -> None:
     except EngineError as error:
         print(f"journey generator: {error}", file=sys.stderr, flush=True)
         os._exit(1)  # at once, before other journeys try again
-    say("done")
+    tell_parent("done")
     os._exit(0)  # whatever is still open belongs to nodes that do not answer
 
 

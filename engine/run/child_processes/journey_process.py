@@ -29,8 +29,10 @@ def _counts_calls(experiment: Experiment) -> bool:
 
 
 def time_for_redelivery(experiment: Experiment, services: Sequence[Target]) -> float:
-    """Unless the experiment sets it, this is what stock consumers need with the brokers of the run."""
-    return experiment.recovery.redelivery or max(kinds.of(service.kind).redelivery for service in services)
+    """Returns the experiment's wait for redelivery, or else what stock consumers need with the run's brokers."""
+    return experiment.recovery.redelivery or max(
+        kinds.facts_of(service.kind).redelivery for service in services
+    )
 
 
 def _tell(child: Child, order: JourneyOrder) -> None:
@@ -81,7 +83,7 @@ class JourneyProcess:
                     os.close(end)
 
     def start(self, state: Path, run: str, reset: Sequence[str] = ()) -> None:
-        """`reset` are the services to which chaosboard has reset connections."""
+        """Sends the process its journeys. `reset` are the services to which chaosboard has reset connections."""
         self.warm_up(state)
         self._child, self._waiting = self._waiting, None
         if self._child:
@@ -104,7 +106,7 @@ class JourneyProcess:
             self._child.begin(spec)
 
     def wait_until_ready(self, meanwhile: Callable[[], None]) -> None:
-        """Raises EngineError with the server's words where a journey or an effect does not work."""
+        """Waits for the first passes. Raises EngineError with the server's words if a journey or an effect fails."""
         if self._child and not self._ready:
             self._child.wait_for("ready", self._patience(FIRST_PASSES), meanwhile)
             self._ready = True
@@ -118,7 +120,7 @@ class JourneyProcess:
             self._child.wait_for("listed", self._patience(0), meanwhile)
 
     def announce_faults(self) -> None:
-        """From now on, a request that a server drops has failed, and is not sent again."""
+        """Tells the process that from now on a request which a server drops has failed, and is not sent again."""
         if self._child:
             _tell(self._child, {"faults_begin": True})
 
@@ -133,7 +135,7 @@ class JourneyProcess:
             _tell(self._child, {"stop_sweep": reason})
 
     def _patience(self, passes: int) -> float:
-        """Seconds that the passes and the readings of the effects can take."""
+        """Returns the seconds that so many passes and the readings of the effects can take."""
         within = max((e.patience for journey in self._journeys for e in journey.effects), default=0.0)
         longest = max(journey.longest_pass for journey in self._journeys)
         return START_TIMEOUT + passes * longest + within + 2 * (LATE_READINGS + 1) * READ_TIMEOUT
@@ -157,7 +159,7 @@ class JourneyProcess:
                 _tell(self._child, {"faults_changed": list(times)})
 
     def be_patient(self, *, on: bool) -> None:
-        """See `engine.journeys.patience`. Never where a journey can abort the run: its failures would come late."""
+        """Lets requests stay open beyond their timeout, unless a journey can abort the run: it would fail late."""
         if self._child and self._may_wait and on != self._is_patient:
             self._is_patient = on
             _tell(self._child, {"patient": on})
@@ -177,7 +179,7 @@ class JourneyProcess:
             _tell(self._child, {"closed_loop": {"passes": passes, "may_fail": may_fail}})
 
     def end_surge(self) -> bool:
-        """Returns the journeys to their own rates. False where they have these already."""
+        """Sets the journeys back to their own rates. Returns False if they have these already."""
         if not self._child or self._rate_factor == 1:
             return False
         self._rate_factor = 1.0
@@ -193,7 +195,7 @@ class JourneyProcess:
             )
 
     def ask_to_stop(self, rolled_back: int) -> None:
-        """No further pass begins. `rolled_back` is when the last fault was over, in monotonic ns, or 0."""
+        """Tells the process to begin no further pass. `rolled_back` is the last fault's end in monotonic ns, or 0."""
         self.be_patient(on=False)
         if self._child and self._ready:
             _tell(self._child, {"rolled_back": rolled_back, "redelivery": self._redelivery})

@@ -44,7 +44,9 @@ class Track:
             EffectWatch(reader, recorded.effect_file(directory, number, i))
             for i, reader in enumerate(self.readers)
         ]
-        required = effect_requirements.required(journey, self.player.context.service, self.player.sites)
+        required = effect_requirements.required_effects(
+            journey, self.player.context.service, self.player.sites
+        )
         for effect, others in zip(self.effects, required, strict=True):
             if others:
                 effect.state["requires"] = others
@@ -55,7 +57,7 @@ class Track:
         self._following: list[asyncio.Task[None]] = []
 
     def unique_now(self) -> int:
-        """The time for a first pass: two in one microsecond would have the same mark."""
+        """Returns a time that no earlier call returned, since two passes in one microsecond would share a mark."""
         self._latest = max(now_ns(), self._latest + 1000)
         return self._latest
 
@@ -74,7 +76,7 @@ class Track:
         return recorded.arrivals_file(self._directory, self.number, effect)
 
     async def read_effects(self, acknowledged: Numbers, rolled_back: int) -> None:
-        """After the last pass. One more, which is not recorded, tells a capped list from a store that lost its data."""
+        """Reads the effects after the last pass. One more, unrecorded pass tells a capped list from lost data."""
         for task in self._following:
             task.cancel()
         await asyncio.gather(*(effect.read_at_end(acknowledged, rolled_back) for effect in self.effects))

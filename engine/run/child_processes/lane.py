@@ -28,8 +28,8 @@ class _Check(Timed):
     lane: "Lane" = field(kw_only=True)
     is_held_back: bool = True
 
-    def finished(self, task: "asyncio.Task[Reading]") -> None:
-        """Turns the answer into a sample; one that came too late is a timeout."""
+    def record_sample(self, task: "asyncio.Task[Reading]") -> None:
+        """Turns the check's answer into a sample. An answer that came too late is a timeout."""
         lane, self.task = self.lane, None
         del lane.open[self]
         if self.scheduled < lane.blind_until:
@@ -91,9 +91,10 @@ class Lane:
         task.add_done_callback(self._closing.discard)
 
     def fire(self, scheduled: int) -> None:
+        """Starts the check that was due at `scheduled`, in monotonic ns."""
         check = _Check(scheduled, lane=self)
         check.task = task = self._loop.create_task(self._look(check))
-        task.add_done_callback(check.finished)
+        task.add_done_callback(check.record_sample)
         self.open[check] = None
         self.deadlines.add(check)
 
@@ -103,7 +104,7 @@ class Lane:
         return await self.brake.send(turn, self.session.look(), _was_sent)
 
     def oldest_open(self) -> int | None:
-        """When the oldest open check was due."""
+        """Returns when the oldest open check was due."""
         return next((check.scheduled for check in self.open), None)
 
     def close(self) -> None:

@@ -68,6 +68,7 @@ class LoadClient:
         self.wake.set()
 
     async def work(self) -> None:
+        """Makes each call that is due and records it, until the load stops. It reconnects when nodes have moved."""
         load = self.load
         session, moves = self.open(), load.moves
         script, answer = load.workload.script(self.number), None
@@ -114,7 +115,7 @@ class ReconnectingClient(LoadClient):
         return self.connect(self.load.application)
 
     def connect(self, application: ApplicationClients) -> Session:
-        return application.reconnecting(self.load.workload.timeout)
+        return application.reconnecting_session(self.load.workload.timeout)
 
 
 class PatientClient(ReconnectingClient):
@@ -128,7 +129,7 @@ class PatientClient(ReconnectingClient):
         return self._session
 
     def stop(self) -> None:
-        """The open call gets the workload's timeout, counted from the last acknowledgment."""
+        """Stops the client, and gives its open call the workload's timeout from the last acknowledgment."""
         super().stop()
         if self._session:
             self._session.give_up_after(self.load.workload.timeout - (now_ns() - self.acknowledged_at) / NS)

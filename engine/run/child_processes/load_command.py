@@ -9,7 +9,7 @@ from pathlib import Path
 from engine import state as files
 from engine.errors import EngineError, Refused
 from engine.experiment import Experiment
-from engine.host.commands import Running, ending, variables_of
+from engine.host.commands import Running, describe_exit, variables_of
 from engine.judge.load_command import FILE, Recorded
 from engine.runtime.clock import now_ns
 from engine.target import Target
@@ -35,7 +35,7 @@ class LoadProcess:
             raise Refused(why)
 
     def start(self) -> None:
-        """Raises Refused."""
+        """Starts the load command, if there is one. Raises Refused."""
         if self._load:
             recovery = self._experiment.recovery
             planned = self._experiment.duration - recovery.timeout + recovery.stable + SPARE
@@ -57,7 +57,7 @@ class LoadProcess:
         if self._load and (status := self._recorded.get("status")) is not None:
             last = self._recorded["output"].rpartition("\n")[2].strip()[:MAX_ERROR]
             raise EngineError(
-                f"{self._load.program} ended in the baseline with {ending(status)}.",
+                f"{self._load.program} ended in the baseline with {describe_exit(status)}.",
                 f"Its last line: `{last}`."
                 if status and last
                 else "Make the command run until the faults are over.",

@@ -42,7 +42,7 @@ from engine.run.child_processes.load_clients import (
 )
 from engine.run.child_processes.load_data_check import RETRY_INTERVAL, DataCheck
 from engine.run.child_processes.observer_specs import LoadSpec
-from engine.run.child_processes.parent_pipe import ParentPipe, say
+from engine.run.child_processes.parent_pipe import ParentPipe, tell_parent
 from engine.run.child_processes.set_calls import SetCalls
 from engine.run.child_processes.shard_writers import ShardWriters
 from engine.run.child_processes.test_clients import ApplicationClients, ConnectionState, SideClients
@@ -80,7 +80,7 @@ class LoadGenerator:
         self.history = History(directory / FILE_NAME)
         self.ops = Writer(directory / "ops.bin", directory / "ops-strings.jsonl")
         self._set_calls = SetCalls(dataset)
-        self.calls = self._set_calls.fitted(workload.calls(Random()))
+        self.calls = self._set_calls.fit_to_service(workload.calls(Random()))
         self.clients = [LoadClient(self, number) for number in range(workload.clients)]
         self.application: ApplicationClients | None = None  # see `connect_as_application`
         self.stopping = False
@@ -220,7 +220,7 @@ class LoadGenerator:
             if self._times_routing:
                 self._side_clients.start_connecting(self.application.kept, self.workload.timeout)
         ticker = Ticker(now_ns() + LEAD_IN_NS, round(NS / self.workload.rate), self._hand_out_call)
-        say("ready")
+        tell_parent("ready")
         try:
             while not ending.done():
                 await asyncio.wait(
@@ -400,7 +400,7 @@ def read(spec: LoadSpec) -> LoadGenerator:
     target = Target.from_dict(spec["target"])
     refuse_forbidden(target.nodes_and_entry)
     load = LoadGenerator(
-        workload, client_choice.open_for(name, workload, target, key), directory, target.nodes
+        workload, client_choice.open_dataset(name, workload, target, key), directory, target.nodes
     )
     load.service = target
     if workload.connects_as_application:
@@ -417,7 +417,7 @@ async def main(pipe: ParentPipe, spec: LoadSpec) -> None:
     if load.application:
         resolve_as_application(lambda: load.service)
     await load.run(pipe.ending(load.handle))
-    say("done")
+    tell_parent("done")
     os._exit(0)  # whatever is still open belongs to nodes that do not answer
 
 

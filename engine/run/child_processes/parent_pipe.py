@@ -46,29 +46,29 @@ class ParentPipe:
     def ending(
         self, listener: Callable[[Any], None] = lambda message: None
     ) -> "asyncio.Future[Literal['stop', 'eof']]":
-        """A future with "stop" when the parent says so, or "eof" when the parent is dead.
+        """Starts listening, and returns a future with "stop" when the parent says so, or "eof" when it is dead.
 
         `listener` is called with each further message of the parent, also after `stop`.
         """
         loop = asyncio.get_running_loop()
         self._listener = listener
         self._ending = loop.create_future()
-        self._take(b"")
+        self._handle_lines(b"")
         os.set_blocking(_STDIN, False)
-        loop.add_reader(_STDIN, self._readable)
+        loop.add_reader(_STDIN, self._read_input)
         return self._ending
 
-    def _readable(self) -> None:
+    def _read_input(self) -> None:
         try:
             data = os.read(_STDIN, 65536)
         except BlockingIOError:
             return
-        self._take(data)
+        self._handle_lines(data)
         if not data:
             asyncio.get_running_loop().remove_reader(_STDIN)
             self._end("eof")
 
-    def _take(self, data: bytes) -> None:
+    def _handle_lines(self, data: bytes) -> None:
         *lines, self._rest = (self._rest + data).split(b"\n")
         for line in filter(None, map(bytes.strip, lines)):
             if line == b"stop":
@@ -93,8 +93,8 @@ def give_up(name: str, error: EngineError) -> NoReturn:
     sys.exit(os.EX_TEMPFAIL)
 
 
-def say(word: str) -> None:
-    """Writes one line to the parent; that the parent no longer reads is no error."""
+def tell_parent(word: str) -> None:
+    """Writes one line to the parent. It is no error if the parent no longer reads."""
     try:
         sys.stdout.write(word + "\n")
         sys.stdout.flush()

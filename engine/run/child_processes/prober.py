@@ -30,7 +30,7 @@ from engine.run.child_processes import untested_checks
 from engine.run.child_processes.check_brakes import brake_for
 from engine.run.child_processes.lane import Lane, Sink
 from engine.run.child_processes.observer_specs import ProberSpec
-from engine.run.child_processes.parent_pipe import ParentPipe, say
+from engine.run.child_processes.parent_pipe import ParentPipe, tell_parent
 from engine.run.child_processes.ticker import LEAD_IN_NS, Ticker
 from engine.run.watchers.balance_watch import INTERVAL as BALANCE_INTERVAL
 from engine.run.watchers.balance_watch import BalanceWatch
@@ -39,7 +39,7 @@ from engine.runtime import in_run
 from engine.runtime.clock import NS, hurry, now_ns
 from engine.runtime.deadlines import Deadlines
 from engine.runtime.garbage import keep_pauses_short
-from engine.target import Node, Target, TargetDocument, identity
+from engine.target import Node, Target, TargetDocument, normalize_address
 from engine.target.clients import refuse_forbidden
 from engine.wire.silence import write_blind_spot
 
@@ -85,7 +85,7 @@ class Prober:
             brake = partial(brake_for, probe, float(row["every"]), float(row["timeout"]), note)
             lanes = [
                 Lane(
-                    _session(probe, self._as_checked(node, service), deadlines),
+                    _open_session(probe, self._as_checked(node, service), deadlines),
                     sink,
                     i,
                     n,
@@ -96,9 +96,13 @@ class Prober:
             ]
             self._places += [(lane, probe, service.name, n) for n, lane in enumerate(lanes)]
             if row.get("entry") and (entry := service.entry_node):
-                lanes.append(Lane(_session(probe, entry, deadlines), sink, i, AT_ENTRY, deadlines, brake()))
+                lanes.append(
+                    Lane(_open_session(probe, entry, deadlines), sink, i, AT_ENTRY, deadlines, brake())
+                )
             self.lanes += lanes
-            self._schedules.append((partial(self._fire, lanes), round(float(row["every"]) * NS), JITTER))
+            self._schedules.append(
+                (partial(self._start_checks, lanes), round(float(row["every"]) * NS), JITTER)
+            )
         if leader := spec.get("leader"):
             probe = build(REGISTRY.get(leader["kind"], "leader.kind"), {}, "leader")
             self.watch = LeaderWatch(probe, self.target, directory / "leaders.jsonl")
@@ -112,25 +116,27 @@ class Prober:
             self._schedules.append((self.balance.tick, round(BALANCE_INTERVAL * NS), 0.0))
 
     def _as_checked(self, node: Node, service: Target) -> Node:
-        """A balancer at the target's entry address is checked like that address, so its check leaves a former leader."""
+        """Names a balancer at the target's entry address like that entry, so that its check leaves a former leader."""
         entry = self.target.entry_node
         is_balancer = (
-            entry and service is not self.target and identity(node.address) == identity(entry.address)
+            entry
+            and service is not self.target
+            and normalize_address(node.address) == normalize_address(entry.address)
         )
         return replace(node, name=entry.name) if entry and is_balancer else node
 
-    def _fire(self, lanes: list[Lane], scheduled: int) -> None:
-        """Skips checks that were due in a stall: they would be left out, and reach the nodes all at once."""
+    def _start_checks(self, lanes: list[Lane], scheduled: int) -> None:
+        """Starts a check on each lane, unless it was due in a stall: those would be left out, and arrive all at once."""
         is_stale = now_ns() - scheduled > self.max_stall * NS
         for lane in () if self._is_paused or is_stale else lanes:
             lane.fire(scheduled)
 
     def handle(self, message: Any) -> None:
-        """The parent pauses, resumes or orders checks, directs the leader watch, or reports a change of faults or nodes."""
+        """Carries out a message of the parent, such as a pause, a change of faults, or nodes that have moved."""
         if "paused" in message:
             self._is_paused = message["paused"]
         elif "check_now" in message:
-            self._fire(self.lanes, now_ns())
+            self._start_checks(self.lanes, now_ns())
         elif "faults_changed" in message:
             for lane in self.lanes:
                 lane.brake.ease()
@@ -152,7 +158,7 @@ class Prober:
         moved = {n for n, node in enumerate(service.nodes) if node.key != before.nodes[n].key}
         for lane, probe, name, n in self._places:
             if name == service.name and n in moved:
-                session = _session(probe, service.nodes[n], lane.deadlines)
+                session = _open_session(probe, service.nodes[n], lane.deadlines)
                 session.worked = True  # at its former address
                 lane.move(session)
         if self.watch and service.name == self.target.name:
@@ -173,7 +179,7 @@ class Prober:
             self._note_sampled()
             if not ready and all(lane.answered for lane in self.lanes):
                 ready = True
-                say("ready")
+                tell_parent("ready")
         for ticker in self.tickers:
             ticker.stop()
         while ending.result() == "stop" and any(lane.oldest_open() is not None for lane in self.lanes):
@@ -187,6 +193,7 @@ class Prober:
                 watch.close()
 
     def _note_sampled(self) -> None:
+        """Records each new time at which a probe of a whole service took its sample."""
         for lane, probe, _, _ in self._places:
             at = None if probe.per_node else lane.session.sampled_at()
             if at is not None and at != self._sampled.get(lane):
@@ -195,12 +202,12 @@ class Prober:
                     file.write(orjson.dumps({"probe": lane.probe, "at": at}) + b"\n")
 
     def _all_answered_before(self) -> int:
-        """Every check that was due before this time (monotonic ns) has been answered."""
+        """Returns the time in monotonic ns before which every check that was due has been answered."""
         open_since = [due for lane in self.lanes if (due := lane.oldest_open()) is not None]
         return min([*open_since, *(ticker.next for ticker in self.tickers)])
 
     def _leave_out_stall(self, since: int) -> int:
-        """Returns the time. If this process has not run `since` then, it forgets the open checks and records the stall."""
+        """Returns the time. If this process has stalled `since` then, it drops the open checks and records the stall."""
         until = now_ns()
         if until - since > self.max_stall * NS:
             self.writer.forget(since)
@@ -222,7 +229,7 @@ class _ForAllNodes:
             self.sink.add(scheduled, latency, probe, each, status, error)
 
 
-def _session(probe: Probe, node: Node, deadlines: Deadlines) -> node_checks.CheckedSession:
+def _open_session(probe: Probe, node: Node, deadlines: Deadlines) -> node_checks.CheckedSession:
     session = node_checks.CheckedSession(probe, node, deadlines.timeout_ns / NS, in_run=True)
     session.open()  # now, so that the first check does not include the time for it
     return session
@@ -233,7 +240,7 @@ async def main(pipe: ParentPipe, spec: ProberSpec) -> None:
     hurry()  # only now: loading the libraries of the probes must not hold up the services
     keep_pauses_short()
     await prober.run(pipe.ending(prober.handle))
-    say("done")
+    tell_parent("done")
     sys.stdout.flush()
     os._exit(0)  # whatever is still open belongs to nodes that do not answer
 
@@ -243,7 +250,7 @@ if __name__ == "__main__":
 
     try:
         pipe = ParentPipe()
-        with in_run.running():
+        with in_run.mark_running():
             uvloop.run(main(pipe, pipe.read_spec()))
     except EngineError as error:
         sys.exit(f"prober: {error}")

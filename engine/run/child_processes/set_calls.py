@@ -28,7 +28,7 @@ class SetCalls:
         self._existing: set[str] = set()  # the keys whose creation was acknowledged
         self._updates_begin = math.inf
 
-    def fitted(self, calls: Iterator[Call]) -> Iterator[Call]:
+    def fit_to_service(self, calls: Iterator[Call]) -> Iterator[Call]:
         """Leaves out the updates of keys that may not exist, and keeps reads from growing with the set."""
         newest = 0
         for call in calls:

@@ -34,7 +34,9 @@ class ShardWriters:
         self._acknowledged: dict[str, set[int]] = {name: set() for name in shards}
         self._leaders: dict[str, str] = {}
         self._moves = 0  # how often nodes have moved
-        self._tasks = [asyncio.create_task(self._write(number, name)) for number, name in enumerate(shards)]
+        self._tasks = [
+            asyncio.create_task(self._keep_writing(number, name)) for number, name in enumerate(shards)
+        ]
 
     def follow(self, target: Target) -> None:
         """Connects to the nodes at their new addresses."""
@@ -42,7 +44,7 @@ class ShardWriters:
         for shard in self._shards.values():
             shard.follow(target)
 
-    async def _write(self, number: int, name: str) -> None:
+    async def _keep_writing(self, number: int, name: str) -> None:
         values = itertools.count()
         while self._tasks:
             moves = self._moves

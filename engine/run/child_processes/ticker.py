@@ -28,11 +28,11 @@ class Ticker:
         self._fd = timer_fd(first_ns, 0 if jitter else every_ns)
         self._timer: asyncio.TimerHandle | None = None
         if self._fd is not None:
-            self._loop.add_reader(self._fd, self._readable)
+            self._loop.add_reader(self._fd, self._on_timer_fd)
         else:
             self._sleep()
 
-    def _readable(self) -> None:
+    def _on_timer_fd(self) -> None:
         assert self._fd is not None
         try:
             os.read(self._fd, 8)

@@ -30,7 +30,7 @@ class Sink:
 
 
 def last_reason(probes: Sequence[str], directory: Path, until: int, over: float) -> str:
-    """Why one of `probes` could not check in the `over` seconds before `until` (monotonic ns); "" if all could."""
+    """Returns why a probe could not check in the `over` seconds before `until` (monotonic ns), or ""."""
     lines = LineTail(directory / UNTESTED_FILE).read()
     if not lines or lines[-1]["scheduled"] < until - over * NS:
         return ""

@@ -30,14 +30,14 @@ def is_url(source: object) -> bool:
     return urls.is_argument(str(source))
 
 
-def shown(source: object) -> str:
+def without_password(source: object) -> str:
     """Returns a URL without its password, and any other argument as it is."""
     text = str(source)
-    return urls.masked(text) if is_url(text) and not urls.is_reference(text) else text
+    return urls.mask_secrets(text) if is_url(text) and not urls.is_reference(text) else text
 
 
 def file_of(url: str, state: Path) -> Path:
-    """Where the nodes are kept for --resume. Another login or other client options still mean the same cluster."""
+    """Returns the file that keeps a cluster's nodes for --resume. Another login or other options share it."""
     try:
         cluster = urls.cluster_of(url)
     except ValueError as error:
@@ -46,13 +46,17 @@ def file_of(url: str, state: Path) -> Path:
     return folder / f"{hashlib.sha256(cluster.encode()).hexdigest()[:16]}.json"
 
 
-def document(
+def discover_document(
     url: str, file: Path, *, is_resumed: bool, ssh: SshOption | None = None, options: Sequence[str] = ()
 ) -> Json:
-    """Returns what a file for `assess` would have. Raises BadInput, or Refused with a command that has the `options`."""
+    """Discovers the cluster at the URL, and returns what a file for `assess` would have. Raises BadInput, or Refused with
+    a command that has the `options`.
+    """
     if is_resumed:  # a node may be down now, and a search would miss it
         if not (stored := files.read(file)):
-            raise Refused(f"Can't resume: {shown(url)} has not been assessed here.", "Leave out --resume.")
+            raise Refused(
+                f"Can't resume: {without_password(url)} has not been assessed here.", "Leave out --resume."
+            )
         return dict(stored)
     extras.install([kind := urls.kind_of(url)])
     found = inspection.discover_at(url)
@@ -61,7 +65,7 @@ def document(
         raise Refused(why if contexts.IN_CLUSTER in os.environ else f"{why} {shlex.join(options)}".rstrip())
     main = found.main
     if main is None or not (main.answers or main.missing):
-        raise _no_answer(url, kind, found)
+        raise _refusal_for_no_answer(url, kind, found)
     if main.missing and any(one.service.connection.sentinel for one in found.services):
         example = f"redis+sentinel://:PASSWORD@{main.service.connection.url_hosts[0]}"
         raise Refused(
@@ -69,7 +73,8 @@ def document(
         )
     if not of_store.is_store(main.service):
         raise Refused(
-            f"{shown(url)} is not a database or broker that chaosboard can write to.", OF_APPLICATION
+            f"{without_password(url)} is not a database or broker that chaosboard can write to.",
+            OF_APPLICATION,
         )
     if ssh:
         found = ssh.in_discovery(found)
@@ -86,20 +91,22 @@ def document(
     }
 
 
-def _no_answer(url: str, kind: str, found: inspection.Discovery) -> Refused:
+def _refusal_for_no_answer(url: str, kind: str, found: inspection.Discovery) -> Refused:
     why = next(iter(found.problems.values()), "")
     if found.main:
         ports = Target("", tuple(Node(node.name, node.address) for node in found.main.service.nodes), "tcp")
         if len(unreachable(ports, with_faults=False)) < len(ports.nodes):
             remedy = "Check the scheme, the port and the options." if urls.is_store(kind) else OF_APPLICATION
-            return Refused(f"The port of {shown(url)} is open, but its check failed. {why}".rstrip(), remedy)
+            return Refused(
+                f"The port of {without_password(url)} is open, but its check failed. {why}".rstrip(), remedy
+            )
         if of_cluster := found.problems.get(Kubernetes.label):
-            return Refused(f"No server answers at {shown(url)}.", of_cluster)
+            return Refused(f"No server answers at {without_password(url)}.", of_cluster)
         why = found.main.advice
     remedy = "Check the address, and start the server."
     if re.fullmatch(r"rediss? [\w-]+", urls.cluster_of(url)):  # django-redis names the primary as the host
         remedy += " For a primary of Sentinels, enter redis+sentinel://SENTINEL:26379/PRIMARY."
-    return Refused(f"No server answers at {shown(url)}. {why}".rstrip(), remedy)
+    return Refused(f"No server answers at {without_password(url)}. {why}".rstrip(), remedy)
 
 
 def confirm(plan: Plan, *, is_confirmed: bool) -> None:

@@ -8,7 +8,7 @@ from engine.experiment import AbortCondition, Experiment, SteadyState
 
 
 def refuse_unknown_journeys(file: Experiment, plan: Plan) -> None:
-    """Raises BadInput."""
+    """Raises BadInput if an abort condition of the file names a journey that the plan lacks."""
     known = [journey.name for journey in plan.journeys]
     for condition in file.abort_when:
         if _probe_of(condition, file) is None and condition.probe not in known:
@@ -16,8 +16,10 @@ def refuse_unknown_journeys(file: Experiment, plan: Plan) -> None:
             raise BadInput([Problem("abort_when", why)])
 
 
-def guarded(experiment: Experiment, step: Step, file: Experiment) -> Experiment:
-    """With the file's conditions and their probes. A repair gets none, since it begins on a broken application."""
+def add_abort_conditions(experiment: Experiment, step: Step, file: Experiment) -> Experiment:
+    """Copies the file's abort conditions and their probes into the experiment. A repair gets none, since it begins on a
+    broken application.
+    """
     if not step.questions:
         return experiment
     states, conditions = list(experiment.steady_state), []
@@ -37,6 +39,6 @@ def guarded(experiment: Experiment, step: Step, file: Experiment) -> Experiment:
 
 
 def _probe_of(condition: AbortCondition, file: Experiment) -> SteadyState | None:
-    """None for a condition on a journey."""
+    """Returns the probe that the condition watches, or None if it watches a journey."""
     states = () if condition.of_journey else file.steady_state
     return next((state for state in states if state.name == condition.probe), None)

@@ -10,7 +10,7 @@ MAX_VERSION = 100  # characters
 CONTINUE = "continue"  # as the value of `resume`
 
 
-def _version(text: str) -> str:
+def _parse_version(text: str) -> str:
     if len(text := text.strip()) > MAX_VERSION or not text.isprintable():
         raise ArgumentTypeError(f"Enter one line of at most {MAX_VERSION} characters.")
     return text
@@ -58,7 +58,7 @@ def add_arguments(parser: Any) -> None:
     add(
         "--version",
         dest="target_version",
-        type=_version,
+        type=_parse_version,
         default="",
         metavar="VERSION",
         help="the version of the application under test, which the dashboard shows with the results",

@@ -41,7 +41,7 @@ from engine.run.commands._assess_url import confirm as confirm
 from engine.run.commands.assess_aborts import refuse_unknown_journeys
 from engine.run.commands.assess_arguments import CONTINUE
 from engine.run.commands.assess_arguments import add_arguments as add_arguments
-from engine.run.commands.assess_file import Described, Journal, prepared, start_commands
+from engine.run.commands.assess_file import Described, Journal, prepare_services, start_commands
 from engine.run.commands.assess_progress import Follower, print_plan, print_short_plan
 from engine.run.commands.run_command import perform, service_of
 from engine.runtime import extras, terminal
@@ -60,6 +60,7 @@ MakePdf = Callable[[Report], bytes]
 
 
 def options_of(arguments: Any, fail_on: str = FINDINGS) -> Options:
+    """Turns the command's arguments into an assessment's options. Raises BadInput for those that conflict."""
     options = Options(
         tuple(arguments.only),
         arguments.tipping_point,
@@ -88,18 +89,18 @@ def options_of(arguments: Any, fail_on: str = FINDINGS) -> Options:
     return replace(
         options,
         fail_on=arguments.fail_on or fail_on,
-        known=_known(arguments, options),
-        budget=_budget(arguments),
+        known=_read_known_for_changed(arguments, options),
+        budget=_parse_budget(arguments),
         stateless=tuple(arguments.stateless),
         has_baseline=bool(getattr(arguments, "baseline", None)),
-        failover_command=failover_command.read(
+        failover_command=failover_command.read_command(
             getattr(arguments, "failover_command", ""), "--failover-command"
         ),
         **of_store,
     )
 
 
-def _budget(arguments: Any) -> float:
+def _parse_budget(arguments: Any) -> float:
     if (given := getattr(arguments, "budget", None)) is None:
         return 0.0
     if not getattr(arguments, "changed", False):
@@ -112,7 +113,8 @@ def _budget(arguments: Any) -> float:
         raise BadInput([Problem("--budget", str(error))]) from None
 
 
-def _known(arguments: Any, options: Options) -> Known | None:
+def _read_known_for_changed(arguments: Any, options: Options) -> Known | None:
+    """Returns what the baseline has tested if --changed is given, or else None. Raises BadInput."""
     if not getattr(arguments, "changed", False):
         return None
     if arguments.resume or getattr(arguments, "verify", None) or options.tipping_point:
@@ -120,7 +122,7 @@ def _known(arguments: Any, options: Options) -> Known | None:
         raise BadInput([Problem("--changed", why)])
     if not arguments.baseline:
         raise BadInput([Problem("--changed", "Add --baseline with the --json file of a full assessment.")])
-    return changes.known_from(baseline.read(arguments.baseline))
+    return changes.known_from(baseline.read_baseline(arguments.baseline))
 
 
 def wait_of(arguments: Any) -> float:
@@ -131,7 +133,7 @@ def wait_of(arguments: Any) -> float:
 
 
 def read_baseline(arguments: Any) -> Report | None:
-    """Also refuses outputs that can't be written, before any fault. Raises BadInput."""
+    """Reads the baseline, if any, and checks before any fault that the outputs are writable. Raises BadInput."""
     for name in (*OUTPUTS, "sarif", "pdf"):
         if (path := getattr(arguments, name, None)) and (
             path.is_dir() or not os.access(path if path.exists() else path.parent, os.W_OK)
@@ -139,32 +141,32 @@ def read_baseline(arguments: Any) -> Report | None:
             raise BadInput(
                 [Problem(f"--{name}", f"Can't write {path}. Name a file in a writable directory.")]
             )
-    return baseline.read(arguments.baseline) if arguments.baseline else None
+    return baseline.read_baseline(arguments.baseline) if arguments.baseline else None
 
 
 def conclude(report: Report, arguments: Any, old: Report | None, make_pdf: MakePdf) -> int:
     """Prints the report and writes its files. Returns the exit status."""
     if (fail_on := arguments.fail_on or report.fail_on) != report.fail_on:  # as with --resume
-        report = reporting.concluded(replace(report, fail_on=fail_on))
-    compared = baseline.compared(report, old) if old else report
-    _write(compared, arguments)
-    _print(compared, arguments)
+        report = reporting.add_verdict(replace(report, fail_on=fail_on))
+    compared = baseline.compare_with_baseline(report, old) if old else report
+    _write_reports(compared, arguments)
+    _print_report(compared, arguments)
     _write_pdf(report, arguments, make_pdf)
     return compared.verdict.exit_status
 
 
 def conclude_verification(finding: Finding, report: Report, arguments: Any, make_pdf: MakePdf) -> int:
-    """As `conclude`. The exit status is 0 if the finding is fixed, 1 if it is not, and 2 if the runs can't tell."""
-    report = verification.concluded(finding, report)
-    _write(report, arguments)
-    if report.verdict is Verdict.VIOLATED and (passing := verification.passing(finding, report)):
+    """Prints and writes a verification's report. Returns 0 if the finding is fixed, 1 if not, and 2 if unknown."""
+    report = verification.conclude_verification(finding, report)
+    _write_reports(report, arguments)
+    if report.verdict is Verdict.VIOLATED and (passing := verification.now_passing_faults(finding, report)):
         print("\nThese faults showed it before, and pass now", *(f"  {line}" for line in passing), sep="\n")
-    _print(replace(report, kinds=()), arguments)
+    _print_report(replace(report, kinds=()), arguments)
     _write_pdf(report, arguments, make_pdf)
     return report.verdict.exit_status
 
 
-def _print(report: Report, arguments: Any) -> None:
+def _print_report(report: Report, arguments: Any) -> None:
     print(f"\n{(formats.text if arguments.verbose else formats.short_text)(report).rstrip()}")
 
 
@@ -178,7 +180,7 @@ def print_ending(arguments: Any, *, is_done: bool) -> None:
     elif not arguments.verbose:
         state = getattr(arguments, "state", None)
         words = [
-            _assess_url.shown(arguments.file),
+            _assess_url.without_password(arguments.file),
             *(["--state", state] if state and state != files.root() else []),
         ]
         print(
@@ -186,16 +188,16 @@ def print_ending(arguments: Any, *, is_done: bool) -> None:
         )
 
 
-def _latest(state: Path, file: Path, name: str) -> Report:
+def _latest_report(state: Path, file: Path, name: str) -> Report:
     with closing(Journal(state, file, name=name)) as journal:
         try:
-            return reporting.report(journal.resume(), journal.tries)
+            return reporting.build_report(journal.resume(), journal.tries)
         except Refused:
             remedy = "Assess it first, or add --baseline with the --json of an earlier assessment."
             raise Refused(f"Can't verify: {name} has not been assessed here.", remedy) from None
 
 
-def _write(report: Report, arguments: Any) -> None:
+def _write_reports(report: Report, arguments: Any) -> None:
     for name, written in OUTPUTS.items():
         if path := getattr(arguments, name):
             path.write_text(written(report), "utf-8")
@@ -204,21 +206,24 @@ def _write(report: Report, arguments: Any) -> None:
 
 
 def _write_pdf(report: Report, arguments: Any, make_pdf: MakePdf) -> None:
-    """Comes after the other results, since this host may lack what a PDF needs. Raises Refused."""
+    """Writes the PDF, if one is asked for. It comes last, since this host may lack what it needs. Raises Refused."""
     if arguments.pdf:
         arguments.pdf.write_bytes(make_pdf(report))
 
 
 def assess(arguments: Any) -> int:
+    """Performs the command `assess`: plans or resumes, runs each step, and reports. Returns the exit status."""
     if arguments.pdf and not arguments.render_pdf:
         raise Refused("Can't create PDF: the engine alone has no renderer.", "Use `chaosboard assess`.")
-    state, name = arguments.state.absolute(), _assess_url.shown(arguments.file)
-    url = urls.of_argument(arguments.file) if _assess_url.is_url(arguments.file) else ""
+    state, name = arguments.state.absolute(), _assess_url.without_password(arguments.file)
+    url = urls.resolve_argument(arguments.file) if _assess_url.is_url(arguments.file) else ""
     file = _assess_url.file_of(url, state) if url else Path(arguments.file)
     user = getattr(arguments, "ssh", None)
     ssh = None if user is None else access.SshOption(user, is_confirmed=arguments.yes)
     document = (
-        _assess_url.document(url, file, is_resumed=arguments.resume, ssh=ssh, options=_choices(arguments))
+        _assess_url.discover_document(
+            url, file, is_resumed=arguments.resume, ssh=ssh, options=_selection_flags(arguments)
+        )
         if url
         else None
     )
@@ -230,14 +235,17 @@ def assess(arguments: Any) -> int:
     old, wait = read_baseline(arguments), wait_of(arguments)
     options, verbose = options_of(arguments, described.fail_on), arguments.verbose
     if key := getattr(arguments, "verify", None):
-        verified = verification.finding_of(key, old or _latest(state, file, name))
+        verified = verification.finding_of(key, old or _latest_report(state, file, name))
         options = verification.options_for(verified, options)
     options = described.add_settings(options)
-    with_ssh = _with_ssh(arguments, described) if url and not options.failover_command else ""
+    with_ssh = _suggest_ssh_command(arguments, described) if url and not options.failover_command else ""
     if arguments.dry_run:
-        with status_line.Status(live_progress.PLANNING), prepared(described.services, links_only=True):
-            plan = described.narrow_to_tests(_plan(described, options, is_dry=True), options)
-            print_plan(plan, backends.lines(described.services))
+        with (
+            status_line.Status(live_progress.PLANNING),
+            prepare_services(described.services, links_only=True),
+        ):
+            plan = described.narrow_to_tests(_watch_calls_and_plan(described, options, is_dry=True), options)
+            print_plan(plan, backends.describe_backends(described.services))
         if with_ssh:
             print(with_ssh)
         return 0
@@ -245,7 +253,7 @@ def assess(arguments: Any) -> int:
     with (
         closing(Journal(state, file, apart=bool(key), name=name)) as journal,
         status_line.Status("Starting the services") as line,
-        prepared(described.services, links_only=False),
+        prepare_services(described.services, links_only=False),
     ):
         is_finished = False
         if arguments.resume:
@@ -253,7 +261,9 @@ def assess(arguments: Any) -> int:
             refuse_unknown_journeys(described.file, plan)
             if arguments.resume == CONTINUE:
                 plan = _extend_plan(plan, journal.tries)
-                (print_plan if verbose or url else print_short_plan)(plan, backends.lines(described.services))
+                (print_plan if verbose or url else print_short_plan)(
+                    plan, backends.describe_backends(described.services)
+                )
                 if url:
                     with line.paused():
                         confirm(plan, is_confirmed=arguments.yes)
@@ -268,11 +278,13 @@ def assess(arguments: Any) -> int:
         else:
             line.begin(live_progress.PLANNING)
             plan = described.narrow_to_tests(
-                _plan(described, options, writes=not files.halted(state)), options
+                _watch_calls_and_plan(described, options, writes=not files.current_halt(state)), options
             )
             if key:
                 verification.refuse_left_out(verified, plan)
-            (print_plan if verbose or url else print_short_plan)(plan, backends.lines(described.services))
+            (print_plan if verbose or url else print_short_plan)(
+                plan, backends.describe_backends(described.services)
+            )
             if document:
                 with line.paused():
                     if with_ssh and plan.steps:
@@ -292,10 +304,10 @@ def assess(arguments: Any) -> int:
         line.begin("Finishing")
         whole = keeper.describe_assessment()
         if files.has_dashboard(state) and journal.origin and whole.steps and not (key or is_finished):
-            handover.leave(state, whole)
+            handover.write_handover(state, whole)
         for service in described.services if is_done else ():
             exited_nodes.forget(state, service)
-    report = replace(reporting.report(plan, journal.tries), target_version=whole.origin.version)
+    report = replace(reporting.build_report(plan, journal.tries), target_version=whole.origin.version)
 
     def make_pdf(final: Report) -> bytes:
         return bytes(arguments.render_pdf(final, whole, journal.tries, state / "runs"))
@@ -314,7 +326,7 @@ def _extend_plan(plan: Plan, tries: list[Try]) -> Plan:
     """Returns the full plan of a quick or partial assessment that is done. Raises Refused."""
     if course.next_action(plan, tries).step:
         raise Refused("Can't continue: the assessment is not done.", "Finish it with --resume first.")
-    extended = plan if plan.is_list else continuation.extended(plan)
+    extended = plan if plan.is_list else continuation.extend_to_full_plan(plan)
     if not (action := course.next_action(extended, tries)).step:
         raise Refused("Can't continue: no further step can run.", action.text or "Assess again.")
     return extended
@@ -327,7 +339,7 @@ def _user() -> str:
     return ""
 
 
-def _choices(arguments: Any) -> list[str]:
+def _selection_flags(arguments: Any) -> list[str]:
     """Returns the given options that choose the failures."""
     words = [word for name in arguments.only for word in ("--only", name)]
     words += ["--allow-data-loss"] if getattr(arguments, "allow_data_loss", False) else []
@@ -335,18 +347,21 @@ def _choices(arguments: Any) -> list[str]:
     return words + (["--dry-run"] if arguments.dry_run else [])
 
 
-def _with_ssh(arguments: Any, described: Described) -> str:
+def _suggest_ssh_command(arguments: Any, described: Described) -> str:
     """Returns the next command if the cluster runs on other hosts, with the options that choose its failures."""
-    more = _choices(arguments)
+    more = _selection_flags(arguments)
     more += ["--state", str(arguments.state)] if arguments.state != files.root() else []
     return access.next_command("assess", str(arguments.file), [described.service(described.entry)], more)
 
 
 @host_snapshot.taken()
-def _plan(described: Described, options: Options, *, is_dry: bool = False, writes: bool = False) -> Plan:
-    """A dry run starts no node, so it can't look at those that have a `command`.
+def _watch_calls_and_plan(
+    described: Described, options: Options, *, is_dry: bool = False, writes: bool = False
+) -> Plan:
+    """Plans the assessment, and plans again if the application's traffic shows calls that the map lacks.
 
-    The first plan refuses bad input before any request. With `writes`, the traffic has one whole pass of each journey.
+    A dry run starts no node, so it can't look at those that have a `command`. The first plan refuses bad input before any
+    request. With `writes`, the traffic has one whole pass of each journey.
     """
     described = described.found()
     entry = described.service(described.entry)
@@ -361,7 +376,7 @@ def _plan(described: Described, options: Options, *, is_dry: bool = False, write
     ):  # no journey causes calls to watch
         refuse_unknown_journeys(described.file, first())
         return first()
-    with call_learning.watching(entry, described.services, first=first) as watch:
+    with call_learning.watch_calls(entry, described.services, first=first) as watch:
         refuse_unknown_journeys(described.file, first())
         scope = Scope(entry, described.services, described.journeys)
         is_whole = watch.is_on and call_traffic.send(entry, scope.played, described.services, writes=writes)
@@ -388,7 +403,7 @@ class _Keeper(loop.Keeper):
     ends: list[tuple[Try, float]] = field(default_factory=list)  # this command's runs, with monotonic times
 
     def read_position(self) -> loop.Position:
-        halt, now = files.halted(self.state_directory), time.monotonic()
+        halt, now = files.current_halt(self.state_directory), time.monotonic()
         if not self.ends:
             return loop.Position(self.max_wait, halt, is_resumed=bool(self.journal.tries))
         checks = list(takewhile(lambda end: end[0].step == CHECK, reversed(self.ends)))
@@ -396,7 +411,7 @@ class _Keeper(loop.Keeper):
         return loop.Position(self.max_wait, halt, last.run, self._stop_reason(last), check_ages=ages)
 
     def _stop_reason(self, tried: Try) -> str:
-        """The abort conditions of a saved experiment end only its own run."""
+        """Returns why this run stops the assessment, or "". A saved experiment's abort ends only its own run."""
         result = tried.result
         is_own = self.plan.step(tried.step).is_experiment and aborts.is_by_condition(result.ending_reason)
         if is_own or result.ending not in ("aborted", "halted"):
@@ -424,7 +439,7 @@ class _Keeper(loop.Keeper):
             self.state = "stopped"
             return
         began = time.monotonic()
-        tried = _run(step, self.described, self.state_directory, self.follower)
+        tried = _run_step(step, self.described, self.state_directory, self.follower)
         self.journal.add(replace(tried, took=round(time.monotonic() - began, 1)))
         self.ends.append((tried, time.monotonic()))
         self.follower.end_run(step, self.journal.tries)
@@ -456,8 +471,8 @@ class _Keeper(loop.Keeper):
             data_loss.refuse_unmarked(self.plan.entry, services, step)
 
 
-def _run(step: Step, described: Described, state: Path, follower: Follower) -> Try:
-    """A step that is refused before it has a run, as for a missing node, counts as not started."""
+def _run_step(step: Step, described: Described, state: Path, follower: Follower) -> Try:
+    """Runs one step. If it is refused before it has a run, as for a missing node, it counts as not started."""
     definition = described.experiment(step)
     if definition.exited == "start":
         known = tuple(exited_nodes.with_known_nodes(state, service) for service in definition.targets)

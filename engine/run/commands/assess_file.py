@@ -37,7 +37,7 @@ from engine.run.commands.input_file import text_of
 from engine.run.preparation import refusals
 from engine.runtime.installation import MANAGE
 from engine.target import Node, Target
-from engine.target.local_paths import anchored
+from engine.target.local_paths import with_absolute_paths
 
 KEYS = ("name", "target", "targets", "journeys", "connection", "abort_when")  # those that an assessment reads
 START_TIMEOUT = 60.0  # seconds for the nodes with a `command` to answer
@@ -59,20 +59,20 @@ class Described:
 
     @classmethod
     def read(cls, file: Path) -> "Described":
-        """The file may be any experiment with `targets`. Raises BadInput."""
+        """Reads the application from a file, which may be any experiment with `targets`. Raises BadInput."""
         if not file.exists() and not file.suffix:
             raise Refused(f"There is no file {file}.", f"For a stored service, use: {MANAGE} assess NAME")
         return cls.of_application(application_file.load(text_of(file), os.environ))
 
     @classmethod
     def of_document(cls, data: Json) -> "Described":
-        """Takes what a file would have. Raises BadInput."""
+        """Reads the application from the data that a file would have. Raises BadInput."""
         return cls.of_application(application_file.read(data, {}))
 
     @classmethod
     def of_application(cls, application: ApplicationFile) -> "Described":
         data, lines = application.as_experiment, application.lines
-        command = failover_command.read(data.pop(failover_command.OPTION, None))
+        command = failover_command.read_command(data.pop(failover_command.OPTION, None))
         is_guarded = bool(data.get("abort_when"))  # its conditions name the probes that a run of it has
         probes = {} if is_guarded else {"steady_state": [{"probe": "tcp"}]}
         found = sizes.accept({"name": "Assessment", **probes, **data}, dict(lines))
@@ -84,17 +84,17 @@ class Described:
                 f"note: An assessment plans its own experiments, and ignores {join(unused)}.", file=sys.stderr
             )
         services = tuple(  # as the runs see them
-            anchored(
+            with_absolute_paths(
                 replace(s, connection=s.connection.over(found.connection)) if s.name == found.target else s
             )
-            for s in map(backends.pinned, map(fill_process_ports, found.targets))
+            for s in map(backends.pin_service, map(fill_process_ports, found.targets))
         )
         journeys = tuple(journey.to_dict() for journey in found.journeys)
         return cls(found.target, services, journeys, found, application, command)
 
     @property
     def fail_on(self) -> str:
-        """A list of tests lets risks pass by default, as in the dashboard."""
+        """Returns which findings fail the assessment. A list of tests lets risks pass by default, as in the dashboard."""
         return str(
             self.application.settings.get("fail_on", DEFECTS if self.application.has_tests else FINDINGS)
         )
@@ -135,13 +135,13 @@ class Described:
         return selection.narrow_plan(plan, places, experiments)
 
     def experiment(self, step: Step) -> Experiment:
-        """With the services and abort conditions that the file has now, also for a step that was planned earlier."""
+        """Returns the step's experiment with the file's present services and abort conditions, even for an old plan."""
         self.service(step.service)
         if not step.is_experiment:
             planned = replace(
                 Experiment.from_dict(step.document), targets=self.services, objectives=self.objectives
             )
-            return assess_aborts.guarded(planned, step, self.file)
+            return assess_aborts.add_abort_conditions(planned, step, self.file)
         for saved in self.application.experiments:
             if saved.experiment.name == step.title:
                 return self.add_services(saved.experiment)
@@ -168,7 +168,7 @@ class Described:
         raise Refused(f"The file no longer describes {name}.", "Assess again without --resume.")
 
     def found(self) -> "Described":
-        """With the nodes that selectors find, and their zones. The plan lists a service without any as not tested."""
+        """Returns a copy with the nodes that selectors find, and their zones. A service without any is not tested."""
         return replace(self, services=tuple(self._add_zones(_with_nodes(each)) for each in self.services))
 
     def _add_zones(self, service: Target) -> Target:
@@ -201,7 +201,7 @@ def _warn(text: str) -> None:
 
 
 @contextmanager
-def prepared(services: Sequence[Target], *, links_only: bool) -> Iterator[None]:
+def prepare_services(services: Sequence[Target], *, links_only: bool) -> Iterator[None]:
     """Opens all links and starts all nodes that have a `command`. A run would do that for its target alone."""
     with ExitStack() as stack:
         started: dict[str, Target] = {}
@@ -213,20 +213,20 @@ def prepared(services: Sequence[Target], *, links_only: bool) -> Iterator[None]:
                     started |= {} if name == "link" else {service.name: service}
         end = time.monotonic() + START_TIMEOUT
         for service in started.values():
-            _wait_for(service, end)
+            _wait_until_reachable(service, end)
         yield
 
 
 def start_commands(services: Sequence[Target]) -> None:
-    """Within `prepared`: starts the nodes with a `command` again that have exited. Raises EngineError."""
+    """Starts the nodes with a `command` again that have exited, within `prepare_services`. Raises EngineError."""
     for service in services:
         own = [(node, driver) for node in service.nodes if (driver := drivers.control(node))]
         if [node for node, driver in own if driver.starts() and driver.prepare(node)]:
-            _wait_for(service, time.monotonic() + START_TIMEOUT)
+            _wait_until_reachable(service, time.monotonic() + START_TIMEOUT)
 
 
-def _wait_for(service: Target, end: float) -> None:
-    """Raises EngineError where a node does not answer by then."""
+def _wait_until_reachable(service: Target, end: float) -> None:
+    """Waits for all nodes to answer. Raises EngineError if one does not by the monotonic time `end`."""
     kind, parameters = probe_of(service)
     probe = build(PROBES.get(kind), parameters, kind)
     while missing := unreachable(service, probe=probe, with_faults=False):
@@ -257,7 +257,7 @@ class Journal:
 
     @property
     def origin(self) -> Origin | None:
-        """It is missing for an assessment of an earlier release."""
+        """Returns how the assessment was started, or None for one of an earlier release."""
         stored = files.read(self._folder / "origin.json")
         return Origin.from_dict(stored) if stored else None
 

@@ -9,8 +9,8 @@ from engine.assessment.commands.live_progress import LiveProgress
 from engine.assessment.plan_parts import CALLS, CHECK
 from engine.assessment.progress import course
 from engine.assessment.progress.course_record import Record
-from engine.assessment.progress.question_answers import answers, stays_broken
-from engine.assessment.questions import named
+from engine.assessment.progress.question_answers import reasons_unanswered, stays_broken
+from engine.assessment.questions import get_question
 from engine.assessment.result import Report
 from engine.faults.links import open_connections
 from engine.formats import text
@@ -28,13 +28,13 @@ class Follower:
         self._is_waiting = False
 
     def begin_wait(self, plan: Plan, tries: Sequence[Try], reason: str, max_wait: float) -> None:
-        """`plan` has only the restarts that are allowed now."""
+        """Prints why the assessment waits, and for how long. `plan` has only the restarts that are allowed now."""
         may_restart = course.restarts_might_help(plan, tries, course.next_action(plan, tries).services)
         hint = " Add --restart to let chaosboard do that." if may_restart else ""
         print(f"{reason} Waiting up to {text.limit(max_wait, 'duration')}.{hint}", flush=True)
 
     def begin_run(self, step: Step, tries: Sequence[Try], reason: str, *, is_waiting: bool) -> None:
-        """The checks during a wait get no lines of their own."""
+        """Prints the start of a run, unless it is a check during a wait."""
         self._is_waiting = is_waiting
         self._live.before_run(tries, is_waiting=is_waiting)
         if not is_waiting:
@@ -52,7 +52,7 @@ class Follower:
             self._live.follow(event.kind, event.data)
 
     def end_run(self, step: Step, tries: Sequence[Try]) -> None:
-        """The last of `tries` is the run that has ended."""
+        """Prints the outcome of the last of `tries`, and the findings that it has changed."""
         if not self._is_waiting:
             print_outcome(step, tries[-1], verbose=self._verbose)
         self._live.after_run(tries)
@@ -67,7 +67,7 @@ def print_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
         print(f"The test data is written with {plan.store.client}.")
     width = max((len(step.key) for step in plan.all_steps), default=0)
     for number, step in enumerate(plan.all_steps, 1):
-        print(f"{number:>3}  {step.key:<{width}}  {step.duration:>4.0f} s  {_asks(step)}")
+        print(f"{number:>3}  {step.key:<{width}}  {step.duration:>4.0f} s  {_describe_questions(step)}")
     if warnings := [*placement.warnings_of(plan.services), *wording.warnings_of(plan.all_steps)]:
         print("Warnings", *(f"  {warning}" for warning in warnings), sep="\n")
     _print_restarts(plan)
@@ -76,17 +76,17 @@ def print_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
     print(flush=True)
 
 
-def _asks(step: Step) -> str:
+def _describe_questions(step: Step) -> str:
     return step.title if step.writes_data or step.is_experiment else ", ".join(step.asked)
 
 
 def print_short_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
-    """Keeps what the steps do to nodes and stores, since no later line tells that."""
+    """Prints the plan without its steps, but with what they do to nodes and stores: no later line tells that."""
     gaps = f" · {len(plan.not_tested):,} not tested, see --dry-run" if plan.not_tested else ""
     print(_heading(plan) + gaps, *backends, *wording.budget_lines(plan.budget), sep="\n")
     _print_connection(plan)
     if plan.all_steps and not plan.time_limit:
-        print(estimates.explanation())
+        print(estimates.explain_extra_time())
     for sentence in placement.warnings_of(plan.services):
         print(sentence)
     if warnings := wording.warnings_of(plan.all_steps):
@@ -98,7 +98,9 @@ def print_short_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
 def _heading(plan: Plan) -> str:
     faults = sum(len(step.document["faults"]) for step in plan.all_steps)
     size = f"{text.count(len(plan.all_steps), 'step')} with {text.count(faults, 'fault')}"
-    return f"Assessment of {plan.entry}: {size}, {estimates.in_words(plan.all_steps, plan.time_limit)}"
+    return (
+        f"Assessment of {plan.entry}: {size}, {estimates.describe_duration(plan.all_steps, plan.time_limit)}"
+    )
 
 
 def _print_connection(plan: Plan) -> None:
@@ -114,7 +116,7 @@ def _print_restarts(plan: Plan) -> None:
 
 
 def time_left(plan: Plan, tries: Sequence[Try], step: Step) -> float:
-    """The expected seconds, before the run of `step`, which may repeat one that has its answer."""
+    """Returns the expected seconds left before the run of `step`, which may repeat one that has its answer."""
     states, record = course.progress(plan, tries), Record(plan, tries)
     paced = record.pacing.plan
     parts = (
@@ -126,23 +128,26 @@ def time_left(plan: Plan, tries: Sequence[Try], step: Step) -> float:
     runs = []
     for one in tries:
         with suppress(KeyError):
-            runs.append(estimates.timed(paced.step(one.step), one))
-    return estimates.left(sum(ahead.values()), runs, plan.time_limit)
+            runs.append(estimates.time_run(paced.step(one.step), one))
+    return estimates.seconds_left(sum(ahead.values()), runs, plan.time_limit)
 
 
 def print_start(plan: Plan, tries: Sequence[Try], step: Step, why: str, *, verbose: bool = True) -> None:
     if step.key == CHECK and not (verbose or why):
         return
-    number = _number(plan, tries, step, is_listed=verbose)
+    number = _step_counter(plan, tries, step, is_listed=verbose)
     notes = "; ".join(
-        filter(None, [why.rstrip("."), number and f"{estimates.about(time_left(plan, tries, step))} left"])
+        filter(
+            None,
+            [why.rstrip("."), number and f"{estimates.format_estimate(time_left(plan, tries, step))} left"],
+        )
     )
     title = f"Restarting {step.service}" if course.is_restart(step) else step.title
     print(f"{number}{title}{notes and f' ({notes})'}", flush=True)
 
 
-def _number(plan: Plan, tries: Sequence[Try], step: Step, *, is_listed: bool) -> str:
-    """The step's number in the printed plan, or else how many steps have begun: they run in another order."""
+def _step_counter(plan: Plan, tries: Sequence[Try], step: Step, *, is_listed: bool) -> str:
+    """Returns `[2/7] `: the step's number in the printed plan, or else how many have begun, as their order differs."""
     wholes = [other.whole for other in plan.all_steps]
     if step.whole not in wholes:
         return ""
@@ -151,7 +156,7 @@ def _number(plan: Plan, tries: Sequence[Try], step: Step, *, is_listed: bool) ->
 
 
 def _is_worth_a_line(note: Event, step: Step) -> bool:
-    """Of the notes on nodes, only an exit that the step has not asked for, and the delay of a replica."""
+    """Returns whether to print a note: a warning, a replica's delay, or an exit that the step did not ask for."""
     if "delay" in note.data:
         return True
     if "node" not in note.data:
@@ -170,19 +175,23 @@ def print_outcome(step: Step, one: Try, *, verbose: bool = True) -> None:
         print(f"{'':>12}{result.ending_reason or result.headline}", flush=True)
         return
     said = [
-        f"{question}: {why or _impacts(step, one, question)}"
-        for question, why in answers(step, result).items()
+        f"{question}: {why or _describe_impacts(step, one, question)}"
+        for question, why in reasons_unanswered(step, result).items()
     ]
     if stays_broken(result):
         said.append(result.headline)
     print(*(f"{'':>12}{line}" for line in said), sep="\n", flush=True)
 
 
-def _impacts(step: Step, one: Try, question: str) -> str:
+def _describe_impacts(step: Step, one: Try, question: str) -> str:
     if one.result.traced_arrows:
         return next((row.headline for row in one.result.expectations if row.name == CALLS), "done")
     if all(f.hit_nothing for f in one.result.faults if step.question(f.id) == question):
-        return "not tested, nothing to hit" if named(question).if_missed else open_connections.NOTHING_TO_HIT
+        return (
+            "not tested, nothing to hit"
+            if get_question(question).if_missed
+            else open_connections.NOTHING_TO_HIT
+        )
     found = {
         f"{journey.name} {what}": None
         for journey in one.result.journeys

@@ -14,7 +14,7 @@ import psutil
 from engine import state as files
 from engine import undo
 from engine.experiment import Expect, Experiment, Recovery, Watch, load
-from engine.formats.text import shown, verdict_line
+from engine.formats.text import display_word, verdict_line
 from engine.judge.result import Result, with_reason
 from engine.records.verdict import Verdict
 
@@ -36,12 +36,12 @@ def _perform(options: Any) -> int:
 
 
 def verify(experiment: Experiment, state: Path, run_id: str) -> int:
-    """Before the faults, whether the service is in steady state; after them, whether the run passed."""
+    """Checks the steady state before the faults, or reports the run's verdict after them. Returns the exit status."""
     for directory in (state / "runs").glob(f"{run_id}-*"):
         if not (directory / "result.json").exists():
             print("The run has no result. Its process ended early.")
             return Verdict.UNKNOWN.exit_status
-        return _told(Result.from_dict(files.read(directory / "result.json")))
+        return _print_verdict(Result.from_dict(files.read(directory / "result.json")))
     steady = replace(
         experiment,
         faults=(),
@@ -52,18 +52,18 @@ def verify(experiment: Experiment, state: Path, run_id: str) -> int:
         baseline=STEADY_SECONDS,
         recovery=Recovery(timeout=10.0, stable=1.0),
     )
-    return _told(_run(steady, state, f"steady-{run_id}"))
+    return _print_verdict(_run(steady, state, f"steady-{run_id}"))
 
 
 def inject(experiment: Experiment, state: Path, run_id: str) -> int:
-    return _told(_run(experiment, state, run_id))
+    return _print_verdict(_run(experiment, state, run_id))
 
 
 def rollback(experiment: Experiment, state: Path, run_id: str) -> int:
     """Rolls back what is left, as after an interrupted run."""
     healed = undo.heal_all(state, run=run_id)
     for each in healed:
-        print(f"{each.record.line}: {shown(each.state)}, {each.text}")
+        print(f"{each.record.line}: {display_word(each.state)}, {each.text}")
     return 0 if all(each.state == "clean" for each in healed) else 1
 
 
@@ -87,6 +87,7 @@ def _run(experiment: Experiment, state: Path, run_id: str) -> Result:
     )
 
 
-def _told(result: Result) -> int:
+def _print_verdict(result: Result) -> int:
+    """Prints the result's verdict, and returns its exit status."""
     print(verdict_line(result.verdict, with_reason(result.headline, result.ending_reason)))
     return result.verdict.exit_status

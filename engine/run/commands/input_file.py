@@ -8,7 +8,7 @@ from engine.runtime.installation import FILES, INSTALLED
 
 
 def text_of(file: Path) -> str:
-    """The file's text. An installed chaosboard brings its own `examples/`, for files that are missing here."""
+    """Returns the file's text. An installed chaosboard supplies its own `examples/` for those missing here."""
     if INSTALLED and file.parts[:1] == ("examples",) and not file.exists() and (FILES / file).is_file():
         file = FILES / file
         print(f"Using chaosboard's example {file}", file=sys.stderr)

@@ -5,10 +5,10 @@ from argparse import Namespace
 
 
 def apply_options(arguments: Namespace) -> None:
-    """Raises Unreachable for an unknown context."""
+    """Applies `--image` and `--context` to this process. Raises Unreachable for an unknown context."""
     if image := getattr(arguments, "image", None):
         os.environ["CHAOSBOARD_IMAGE"] = image
     if context := getattr(arguments, "context", None):
         from engine.drivers.kubernetes import contexts
 
-        contexts.choose(context)
+        contexts.use_context(context)

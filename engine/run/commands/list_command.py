@@ -22,7 +22,7 @@ def list_(arguments: Namespace) -> int:
             if entry.carried_by:
                 print(f"      drivers: {words.join(entry.carried_by)}")
             for parameter in entry.parameters:
-                default = catalogue.shown(parameter) or "empty"
+                default = catalogue.format_default(parameter) or "empty"
                 print(f"      {parameter.name:<11} {parameter.help} ({parameter.kind}, {default})")
     return 0
 
@@ -31,7 +31,7 @@ def _list_plugins() -> int:
     from engine.experiment import plugins  # loads the assessments too, which would slow the other lists
 
     logging.getLogger("engine.runtime.plugins").disabled = True  # the list names the skipped ones
-    lines = [f"{entry.family:<11}{entry.name:<20} {entry.package}" for entry in plugins.loaded()]
-    skipped = plugins.skipped()
+    lines = [f"{entry.family:<11}{entry.name:<20} {entry.package}" for entry in plugins.loaded_plugins()]
+    skipped = plugins.skipped_plugins()
     print("\n".join([*lines, *map(str, skipped)]) or "No third-party plug-ins are installed.")
     return 1 if skipped else 0

@@ -21,14 +21,14 @@ from engine.drivers.shared import backends
 from engine.errors import BadInput, EngineError, Problem, Refused, Unreachable, suggest
 from engine.experiment import Experiment, destinations, journeys, plan, sizes
 from engine.formats import trace_links, units
-from engine.formats.text import expectation, shown, verdict_line
+from engine.formats.text import display_word, expectation, verdict_line
 from engine.inspection.placement import add_reported_zones
 from engine.records.ending import StopReason
 from engine.records.events import Event
 from engine.records.verdict import Judgement, Verdict
 from engine.run.commands.input_file import text_of
 from engine.runtime import terminal
-from engine.runtime.crash import wording
+from engine.runtime.crash import log_wording_errors
 from engine.target import Target, why_too_many_nodes
 from engine.target.progress_labels import NodeLabels
 from engine.undo.restarts import exited_nodes
@@ -68,12 +68,12 @@ def run(arguments: Any) -> int:
             )
         if definition.load:
             print(f"Load: {definition.load.program}")
-        planned = plan.plan(watching, target, leader=_leader(target) if needs_leader else None)
-        _refuse_unstartable(destinations.bound(watching), target)
+        planned = plan.plan(watching, target, leader=_current_leader(target) if needs_leader else None)
+        _refuse_unstartable(destinations.bind_services(watching), target)
         for note in plan.notes(watching, target):
             print(note)
         return show_plan(planned)
-    for line in backends.lines(
+    for line in backends.describe_backends(
         [target, *(s for s in definition.targets if s.name in definition.fault_services)]
     ):
         print(line)
@@ -108,7 +108,7 @@ def _run_and_report(definition: Experiment, target: Target, arguments: Any) -> i
         definition, target, state, lambda events: print_events(labels.in_events(events))
     )
     if result.started:
-        with wording("the result"):
+        with log_wording_errors("the result"):
             _print_findings(result, *_findings_and_gaps(definition, target, result, directory))
     print(verdict_line(result.verdict, with_reason(result.headline, result.ending_reason)))
     print(f"Files: {directory}")
@@ -122,7 +122,7 @@ def _findings_and_gaps(
 ) -> tuple[Sequence["Finding"], Sequence["NotMeasured"]]:
     from engine.assessment.runs import RunRecord, findings_of, not_measured
 
-    with wording("the findings"):
+    with log_wording_errors("the findings"):
         watched = map(Target.from_dict, files.read(directory / "watched.json") or ())
         services = list({each.name: each for each in (*definition.targets, *watched, target)}.values())
         record = RunRecord(directory.name, result, definition, services, definition.name)
@@ -141,8 +141,8 @@ def _print_findings(
 
     causes = result.causes if result.verdict is not Verdict.HELD else ()
     parts = {
-        "Expectations": _expectations(result),
-        "Evidence": [_row(judgement) for judgement in result.evidence],
+        "Expectations": _expectation_lines(result),
+        "Evidence": [_format_judgement(judgement) for judgement in result.evidence],
         "First errors": list(map(str, causes)),
         "First failed requests": _failed_requests(result) if result.verdict is not Verdict.HELD else [],
         "Measured at the entry address": list(dict.fromkeys(p.entry for p in result.probes if p.entry)),
@@ -167,7 +167,7 @@ def _print_findings(
 
 
 def _failed_requests(result: "Result") -> list[str]:
-    """One for each journey and fault. The pulses of a fault count as one."""
+    """Returns the lines of one failed request for each journey and fault. A fault's pulses count as one."""
     faults = {fault.id: fault.line for fault in result.faults}
     shown: dict[str, list[str]] = {}
     for journey in result.journeys:
@@ -185,26 +185,26 @@ def _failed_requests(result: "Result") -> list[str]:
     return [line for lines in shown.values() for line in lines]
 
 
-def _expectations(result: "Result") -> list[str]:
-    """A check that an expectation repeats is left out. One that does not count neither passes nor fails."""
+def _expectation_lines(result: "Result") -> list[str]:
+    """Returns a line for each expectation, and for each check that none repeats. An uncounted check is only `Measured`."""
     repeated = {judgement.headline for judgement in result.expectations}
-    rows = [_row(judgement) for judgement in result.expectations]
+    rows = [_format_judgement(judgement) for judgement in result.expectations]
     for check in (check for check in result.checks if check.headline not in repeated):
         is_measurement = not check.counted and (
             check.name == "staleness" or check.verdict is Verdict.VIOLATED
         )
-        rows.append(_row(check, "Measured" if is_measurement else ""))
+        rows.append(_format_judgement(check, "Measured" if is_measurement else ""))
     return rows
 
 
-def _row(judgement: Judgement, word: str = "") -> str:
+def _format_judgement(judgement: Judgement, word: str = "") -> str:
     service = judgement.name.rpartition(": ")[0]
     headline = judgement.headline.removeprefix(f"{service}: ")
-    return f"{word or shown(judgement.verdict):<14}{expectation(judgement.name)}: {headline}"
+    return f"{word or display_word(judgement.verdict):<14}{expectation(judgement.name)}: {headline}"
 
 
 def service_of(definition: Experiment) -> Target:
-    """The service that the experiment describes, with its nodes found. Raises BadInput where it describes none."""
+    """Returns the experiment's target, with its nodes found. Raises BadInput if the experiment describes none."""
     if not definition.targets:
         raise BadInput(
             [
@@ -223,7 +223,7 @@ def service_of(definition: Experiment) -> Target:
 def with_found_nodes(definition: Experiment) -> Experiment:
     """Returns the experiment with the current nodes of the other services that get a fault, for planning."""
     found = (drivers.find(s) if s.name in definition.fault_services else s for s in definition.targets)
-    return destinations.bound(replace(definition, targets=tuple(found)))
+    return destinations.bind_services(replace(definition, targets=tuple(found)))
 
 
 def perform(
@@ -248,7 +248,7 @@ def perform(
 
 
 def read(file: Path) -> Experiment:
-    """The experiment in the file, also if it is written for another tool and names a fault that chaosboard has."""
+    """Reads the experiment in the file, also one for another tool if it names a fault that chaosboard has."""
     from engine import exchange
 
     text = text_of(file)
@@ -266,15 +266,15 @@ def read(file: Path) -> Experiment:
     return sizes.accept(imported.document)
 
 
-def _leader(target: Target) -> str | None:
-    """The current leader; None where it cannot be found out, which is no error in a dry run."""
+def _current_leader(target: Target) -> str | None:
+    """Returns the current leader, or None if it can't be found out, which is no error in a dry run."""
     with contextlib.suppress(EngineError):
         return inspection.leader(target)
     return None
 
 
 def _refuse_unstartable(definition: Experiment, target: Target) -> None:
-    """Raises Refused as the run would. A dry run needs no running node, and asks no other host."""
+    """Raises Refused as the run would, as for a node that could not restart. It needs no running node or other host."""
     for step in definition.faults:
         for node in step.fault.candidates(step.service_in(target)):
             name, driver = drivers.driver_for(node, step.fault.required())
@@ -309,19 +309,19 @@ def show_plan(planned: plan.Plan) -> int:
 def print_events(events: list[Event]) -> None:
     for event in events:
         line = ""
-        with wording("an event"):
-            line = _in_words(event)
+        with log_wording_errors("an event"):
+            line = _describe_event(event)
         if line:
             print(f"{event.at:>8.2f} s  {line}", flush=True)
 
 
-def _in_words(event: Event) -> str:
+def _describe_event(event: Event) -> str:
     data = event.data
     if event.kind == "phase":
-        return f"{shown(data['phase'])}{': ' if data['text'] else ''}{data['text']}"
+        return f"{display_word(data['phase'])}{': ' if data['text'] else ''}{data['text']}"
     if event.kind == "fault":
         effect = data.get("effect", "") if data["state"] not in ("active", "healing") else ""
-        parts = [shown(data["state"]), data["text"].removesuffix("."), effect and f"effect: {effect}"]
+        parts = [display_word(data["state"]), data["text"].removesuffix("."), effect and f"effect: {effect}"]
         parts.append(effect and data.get("mechanism") and f"mechanism: {data['mechanism']}")
         return f"{data['line']}: {', '.join(filter(None, parts))}"
     if event.kind == "leader":

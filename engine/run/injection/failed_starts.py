@@ -19,7 +19,7 @@ class FailedStarts:
         self._by_node: dict[tuple[str, str], FailedStart] = {}
 
     def add(self, service: str, node: str, after: str) -> None:
-        """`after` names what had ended the node."""
+        """Notes and reports, once, that the node could not be started. `after` names what had ended it."""
         if (service, node) not in self._by_node:
             start = FailedStart(service, node, f"chaosboard could not bring {node} back after {after}.")
             self._by_node[service, node] = start
@@ -36,7 +36,7 @@ class FailedStarts:
         return {node for own, node in self._by_node if own == service}
 
     def ended_by(self, service: str, selection: Selection) -> list[str]:
-        """The nodes among them that a fault would end."""
+        """Returns the nodes with a failed start that the selected fault would end."""
         return [
             piece.node.name
             for piece in selection.pieces
@@ -46,7 +46,7 @@ class FailedStarts:
 
 
 def _has_ended_node(record: UndoRecord) -> bool:
-    """Also by accident, as a lack of memory does."""
+    """Returns whether the record's fault ended its node, also by accident, as a lack of memory does."""
     with suppress(EngineError):
         if "life" in record.captured:
             return exited_nodes.is_down(undo.read_node(record.node))

@@ -24,9 +24,11 @@ class Idle:
         self._active_at: dict[str, int] = {}  # by window
 
     def follow(self, windows: Sequence[FaultWindow], began: int) -> None:
-        """Postpones a window until the open requests have ended. `began` is when the fault phase did."""
+        """Pauses requests for a fault with `idle`, and postpones it until the open ones have ended. `began` is the start
+        of the fault phase.
+        """
         soon = (now_ns() - began) / NS + LOOK_AHEAD
-        own = [window for window in windows if _idle(window) and not window.held]
+        own = [window for window in windows if _idle_seconds(window) and not window.held]
         due = [w for w in own if w.state == "planned" and w.start + w.delay <= soon and not w.waited]
         self.pause(on=bool(due) or any(map(self._is_idle, own)))
         if due and not self._is_drained():
@@ -44,7 +46,7 @@ class Idle:
         if window.state != "active":
             return window.state == "injecting"
         since = self._active_at.setdefault(window.id, now_ns())
-        return now_ns() < since + _idle(window) * NS and not window.hit_nothing
+        return now_ns() < since + _idle_seconds(window) * NS and not window.hit_nothing
 
     def _is_drained(self) -> bool:
         ended = [samples.complete_before(file) for file in self._files if file.exists()]
@@ -52,6 +54,6 @@ class Idle:
         return min([now, *ended]) >= self._paused_at + SETTLING or now >= self._paused_at + MAX_DRAINING
 
 
-def _idle(window: FaultWindow) -> float:
+def _idle_seconds(window: FaultWindow) -> float:
     fault = window.step.fault
     return fault.idle if isinstance(fault, open_connections.OpenConnectionsFault) else 0.0

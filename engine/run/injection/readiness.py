@@ -9,7 +9,7 @@ import numpy as np
 
 from engine.formats.text import limit
 from engine.judge.availability.node_recovery import Lane
-from engine.judge.availability.readings import of_node
+from engine.judge.availability.readings import node_readings
 from engine.records.samples import LineTail, Samples, Tail
 from engine.run.injection.window import FaultWindow
 from engine.runtime.clock import NS, now_ns
@@ -36,7 +36,7 @@ class Readiness:
         self._members = self._nodes_with_leader()
 
     def wait(self, window: FaultWindow, node: str) -> str:
-        """Returns why no further node may restart, or "" when the node is healthy or the fault is over."""
+        """Waits until the node is healthy or the fault is over. Returns why no further node may restart, or ""."""
         fault, service = window.step.fault, window.step.service or self._target
         if not isinstance(fault, WaitsForHealth):
             return ""
@@ -59,7 +59,7 @@ class Readiness:
         return ""
 
     def _has_rejoined(self, node: str) -> bool:
-        """If only the leader named a leader before, the node can't name one once it is a follower."""
+        """Returns whether the node names a leader again. If only the leader did before, any node's answer counts."""
         informed = self._nodes_with_leader()
         return node in informed or (self._members == {node} and bool(informed))
 
@@ -69,7 +69,7 @@ class Readiness:
 
 
 def _has_passed_for(checks: Samples, lane: Lane, seconds: float) -> bool:
-    readings = of_node(checks, lane.node, lane.probe)
+    readings = node_readings(checks, lane.node, lane.probe)
     last_failure = readings.scheduled[~readings.good].max(initial=0)
     answered = readings.completed[readings.scheduled > last_failure]
     return len(answered) > 0 and now_ns() - int(answered.min()) >= seconds * NS

@@ -36,7 +36,7 @@ class Resender:
             self._groups.setdefault(time, [])
 
     def add(self, began: int, outcome: Pass, trail: trails.Trail, progress: Progress) -> None:
-        """A pass with an earlier change is left out: later passes of its user may have used that up, as a cart."""
+        """Keeps a failed pass to send again, unless it had made a change: later passes may have used that up, as a cart."""
         journey, since = (
             self._track.player.journey,
             max((time for time in self._groups if time <= began), default=0),
@@ -46,7 +46,7 @@ class Resender:
             self._groups[since].append(_Failed(began, progress))
 
     async def run(self) -> None:
-        """One pass that is accepted stands for its group."""
+        """Sends each fault's failed passes again until one is accepted, and records those that are refused."""
         refused: list[_Failed] = []
         for group in self._groups.values():
             for failed in group:
@@ -64,7 +64,7 @@ class Resender:
         return await player.play(marks.mark(marks.number(began)), progress.user, progress=progress)
 
     async def _note_missing(self, refused: list[_Failed], control: int) -> None:
-        """An effect can tell only if it lists the pass that came last, and still the first ones."""
+        """Records which effect lacks each refused pass. An effect can tell only if it lists the last pass and the first."""
         track, journey, missing = (
             self._track,
             self._track.player.journey,

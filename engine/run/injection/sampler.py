@@ -115,14 +115,14 @@ class Sampler:
 
     @property
     def text(self) -> str:
-        """The measured effect in words, or "" if nothing was measured."""
+        """Returns the measured effect in words, or "" if nothing was measured."""
         if self.figure is None:
             return ""
         return self.figure.text or ("in effect" if self._held_seconds else "no effect")
 
     @property
     def shortfall(self) -> str:
-        """The figure of a fault that was in place without doing what it is for, such as `hit 0 requests`, or ""."""
+        """Returns the figure of a fault that was in place but did too little, such as `hit 0 requests`, or ""."""
         if not self.figure or not self._held_seconds or self.figure.enough:
             return ""
         return Reason(self.text, Cause.UNREAD if self.figure.unread else Cause.OTHER)

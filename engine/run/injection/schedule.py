@@ -5,7 +5,7 @@ from itertools import pairwise
 
 from engine import inspection
 from engine.experiment import Experiment, destinations, patient_faults
-from engine.experiment.plan import times
+from engine.experiment.plan import active_periods
 from engine.judge.calls.call_log import holds_one_call
 from engine.run.injection.window import FaultWindow
 from engine.run.preparation import first_leader
@@ -28,8 +28,8 @@ class Schedule:
         self.seed = experiment.seed or run
         self.windows = [
             FaultWindow(id, step, start, seconds, planned=seconds, held=experiment.recovery.after_each)
-            for i, step in enumerate(destinations.bound(experiment).faults)
-            for id, start, seconds in times(i, step, self.seed)
+            for i, step in enumerate(destinations.bind_services(experiment).faults)
+            for id, start, seconds in active_periods(i, step, self.seed)
         ]
         for before, window in pairwise(self.windows):
             if window.step.during:
@@ -65,7 +65,9 @@ class Schedule:
         is_assessment = self._experiment.exited and self._experiment.recovery.after_each  # it sets both
         services = {w.step.service: self.service_of(w) for w in self.windows if w.step.fault.needs_leader()}
         self._other_first_leaders = {
-            name: inspection.leader(service) if is_assessment else first_leader.find(service, meanwhile)
+            name: inspection.leader(service)
+            if is_assessment
+            else first_leader.wait_for_leader(service, meanwhile)
             for name, service in services.items()
         }
         self.first_leader = self._other_first_leaders.pop("", None)  # "" stands for the target
@@ -92,7 +94,7 @@ class Schedule:
 
     @property
     def nodes_hit(self) -> set[str]:
-        """The names of the target's nodes that had a fault so far."""
+        """Returns the names of the target's nodes that have had a fault so far."""
         return self.nodes_hit_in(self.target.name)
 
     def nodes_hit_in(self, service: str) -> set[str]:
@@ -168,7 +170,7 @@ class Schedule:
 
     @property
     def held(self) -> int:
-        """The number of steps that still wait for the recovery from the step before them."""
+        """Returns the number of steps that still wait for the recovery from the step before them."""
         return len({id(window.step.loss or window.step) for window in self.windows if window.held})
 
     def release(self, began: int) -> None:

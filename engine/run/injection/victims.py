@@ -20,7 +20,7 @@ from engine.target import Target, blast_radius
 def preview(schedule: Schedule, window: FaultWindow) -> Selection:
     """Returns the nodes that the window will hit, if nothing changes until it is due."""
     service, leader = schedule.service_of(window), schedule.first_leader_of(window)
-    fault = _with_followers(_with_duties(window.step.addressed(), service), service, leader)
+    fault = _with_followers(_with_duties(window.step.fault_with_addresses(), service), service, leader)
     no_busy_nodes: tuple[str, ...] = ()
     return _with_neighbors(
         schedule, window, fault.aim(service, leader, _seeded_random(schedule, window), no_busy_nodes)
@@ -56,7 +56,7 @@ def choose(
     busy = {name for other in in_same_service for name in other.nodes}
     avoided = failed_starts.nodes_of(service.name) | (set() if may_share_nodes else busy)
     try:
-        addressed = _with_duties(window.step.addressed(), service)
+        addressed = _with_duties(window.step.fault_with_addresses(), service)
     except Refused:
         if time.monotonic() < schedule.election_deadline():  # an earlier fault may be moving the duty
             return None
@@ -86,7 +86,7 @@ def choose(
 
 
 def _with_neighbors(schedule: Schedule, window: FaultWindow, selection: Selection) -> Selection:
-    """In a zone or host that is cut off, the nodes of the other services count as peers, so that their links stay."""
+    """Adds the other services' nodes in a cut-off zone or host as peers, so that the links among them stay open."""
     if not (loss := window.step.loss) or not window.step.fault.silences:
         return selection
     services = (schedule.service_of(part) for part in schedule.parts_of(window) if part is not window)
@@ -106,7 +106,7 @@ def _nodes_beside_leader(schedule: Schedule, window: FaultWindow, service: Targe
         if time.monotonic() < schedule.election_deadline():
             return []
         raise Refused(f"No leader of {target.name} found.")
-    if not (names := neighbors.of(target, service)[leader]):
+    if not (names := neighbors.colocated_nodes(target, service)[leader]):
         window.left_out = f"{service.name} has no node on the host of {leader}."
         for inner in schedule.windows_during(window):
             inner.outer = None
@@ -121,9 +121,9 @@ def _seeded_random(schedule: Schedule, window: FaultWindow) -> random.Random:
 
 def _with_duties(fault: Fault, service: Target) -> Fault:
     """Returns the fault with the nodes that have its duties now, such as the coordinator of a group."""
-    if not kinds.of(service.kind).duties:
+    if not kinds.facts_of(service.kind).duties:
         return fault
-    return fault.with_node_words(lambda words: duties.selected(words, service))
+    return fault.with_node_words(lambda words: duties.resolve_selectors(words, service))
 
 
 def _with_followers(fault: Fault, service: Target, leader: str | None) -> Fault:
@@ -133,8 +133,8 @@ def _with_followers(fault: Fault, service: Target, leader: str | None) -> Fault:
 
     def resolve(words: Sequence[str]) -> list[str]:
         return (
-            follower_kinds.selected(words, service, leader)
-            if blast_radius.needs_kinds(words)
+            follower_kinds.resolve_selectors(words, service, leader)
+            if blast_radius.needs_follower_kinds(words)
             else list(words)
         )
 

@@ -57,7 +57,7 @@ class FaultWindow:
 
     @property
     def line(self) -> str:
-        """The fault and its nodes in one line, as events and pages show them."""
+        """Returns the fault and its nodes in one line, as events and pages show them."""
         # `self.nodes` has only the names. The Node objects are needed too, since a node's driver can change the wording.
         nodes = [piece.node for piece in self.selection.pieces]
         return self.step.naming_service(self.selection.line or self.step.fault.line_on(self.nodes, nodes))
@@ -80,7 +80,7 @@ class FaultWindow:
 
     @property
     def took_effect_at(self) -> int | None:
-        """When the fault was in effect on all its nodes, in monotonic ns. It is None until the fault is active."""
+        """Returns when the fault was in effect on all its nodes, in monotonic ns, or None until it is active."""
         if self.state in ("planned", "injecting"):
             return None
         return self.ends - int(self.seconds * 1e9) if self.step.fault.takes_effect_last else self.injected_at
@@ -131,7 +131,7 @@ class FaultWindow:
 
     @property
     def observed(self) -> dict[str, dict[str, Any]]:
-        """What the fault has noted about each node for the analysis."""
+        """Returns what the fault has noted about each node for the analysis."""
         return {r.node_name: dict(r.captured["observed"]) for r in self.records if r.captured.get("observed")}
 
     @property
@@ -262,14 +262,14 @@ class FaultWindow:
 
     @property
     def restored(self) -> list[str]:
-        """The nodes that could not start with the files that the fault had left, so the rollback restored their earlier files."""
+        """Returns the nodes that could not start with the files that the fault left, and got their earlier files back."""
         return [
             healed.record.node_name for healed in self._rollbacks() if healed.record.captured.get("restored")
         ]
 
     @property
     def demoted(self) -> list[str]:
-        """The nodes that stayed a second leader until the rollback demoted them."""
+        """Returns the nodes that stayed a second leader until the rollback demoted them."""
         return [
             healed.record.node_name for healed in self._rollbacks() if healed.record.captured.get("demoted")
         ]
@@ -281,7 +281,7 @@ class FaultWindow:
 
     @property
     def unanswered(self) -> set[str]:
-        """The ids of the records whose host did not answer at the rollback. It rolls back by itself."""
+        """Returns the IDs of the records whose host did not answer at the rollback. That host rolls back by itself."""
         unverified = (healed.record for healed in self._rollbacks() if healed.state == "unverified")
         return {record.id for record in unverified if is_remote(record)}
 

@@ -37,10 +37,10 @@ class LagLine(TypedDict):
     lag: int  # bytes
 
 
-def probe(
+def probe_figures(
     samples: Samples, i: int, joins: str, tolerance: Tolerance, timeout: float = math.inf
 ) -> ProbeInterval:
-    """The figures of probe `i` from the samples of the interval; times in seconds."""
+    """Returns the figures of probe `i` from the samples of the interval, with times in seconds."""
     service = readings(samples, i, joins)
     values, good = measures(service), in_time(service, tolerance).good
     figures: ProbeInterval = {
@@ -57,8 +57,8 @@ def probe(
     return figures
 
 
-def node(samples: Samples, i: int) -> NodeInterval:
-    """How often node `i` answered the first probe, from the samples of the interval.
+def node_figures(samples: Samples, i: int) -> NodeInterval:
+    """Counts how node `i` answered the first probe in the interval.
 
     `there` counts good answers and those of a standby; `bad` counts answers that were not good.
     """
@@ -69,8 +69,8 @@ def node(samples: Samples, i: int) -> NodeInterval:
     return {"good": good, "there": good + standby, "bad": bad, "total": len(answers)}
 
 
-def operations(ended: Samples, nodes: Sequence[str], texts: Sequence[str] = ()) -> OperationsInterval:
-    """Counts and latencies (s) of the operations that ended in the interval.
+def operation_figures(ended: Samples, nodes: Sequence[str], texts: Sequence[str] = ()) -> OperationsInterval:
+    """Returns the counts and the latencies in seconds of the operations that ended in the interval.
 
     `shares` says how many operations each node was sent, where that is known. `texts` are those of the errors.
     """
@@ -86,11 +86,11 @@ def operations(ended: Samples, nodes: Sequence[str], texts: Sequence[str] = ()) 
         "p99": None if p99 is None else round(float(p99), 6),
     }
     if len(writes := without_refusals(ended[ended["node"] & WRITE > 0], texts)):
-        figures["writes"] = _writes(writes)
+        figures["writes"] = _write_figures(writes)
     return {**figures, "shares": shares} if shares else figures
 
 
-def _writes(writes: Samples) -> WritesInterval:
+def _write_figures(writes: Samples) -> WritesInterval:
     latencies = {}
     for outcome in Outcome:
         if len(own := writes["latency"][writes["status"] == outcome]):
@@ -98,8 +98,8 @@ def _writes(writes: Samples) -> WritesInterval:
     return {"ok": int((writes["status"] == Outcome.OK).sum()), "latencies": latencies}
 
 
-def heat(latencies: npt.NDArray[np.int64]) -> list[int]:
-    """Latencies (ns) as [bucket, count, bucket, count, …]: bucket b ends at 0.1 ms * 10^(b/4)."""
+def heat_map_counts(latencies: npt.NDArray[np.int64]) -> list[int]:
+    """Returns latencies in ns as [bucket, count, bucket, count, …]. Bucket b ends at 0.1 ms * 10^(b/4)."""
     if not len(latencies):
         return []
     place = np.ceil(np.log10(np.maximum(latencies, 1) / FIRST_BUCKET_END) * 4 - 1e-9)
@@ -107,8 +107,8 @@ def heat(latencies: npt.NDArray[np.int64]) -> list[int]:
     return [int(value) for b in np.flatnonzero(counts) for value in (b, counts[b])]
 
 
-def errors(parts: Sequence[tuple[Samples, Sequence[str]]]) -> dict[str, int]:
-    """How often each error occurred; `parts` are samples that were not good, each with its table of texts."""
+def count_errors(parts: Sequence[tuple[Samples, Sequence[str]]]) -> dict[str, int]:
+    """Returns how often each error occurred. `parts` are failed samples, each with its table of texts."""
     counts: Counter[str] = Counter()
     for bad, texts in parts:
         for number, times in enumerate(np.bincount(bad["error"]).tolist()):
@@ -119,19 +119,19 @@ def errors(parts: Sequence[tuple[Samples, Sequence[str]]]) -> dict[str, int]:
     return {**frequent, OTHER: frequent.get(OTHER, 0) + rest} if rest else frequent
 
 
-def answered(good: Samples, texts: Sequence[str]) -> dict[str, int]:
-    """How many of these answers of a balancer came from each of its servers; the most frequent ones."""
+def count_answers_by_server(good: Samples, texts: Sequence[str]) -> dict[str, int]:
+    """Returns how many of a balancer's answers came from each of its most used servers."""
     numbers = np.bincount(good["error"]).tolist()
     counts = Counter({texts[n]: times for n, times in enumerate(numbers) if n and times and n < len(texts)})
     return dict(counts.most_common(MAX_SERVERS))
 
 
 def error_name(text: str) -> str:
-    """The text of an error without addresses and numbers, which differ between nodes and over time."""
+    """Returns the text of an error without addresses and numbers, which differ between nodes and over time."""
     short = _NUMBER.sub("#", _ADDRESS.sub("…", text)).strip() or "no reason was given"
     return short if len(short) <= MAX_NAME_LENGTH else f"{short[: MAX_NAME_LENGTH - 1]}…"
 
 
-def lags(lines: Sequence[LagLine], end: int) -> dict[str, int]:
-    """The last known lag of each node before `end`, in bytes."""
+def latest_lags(lines: Sequence[LagLine], end: int) -> dict[str, int]:
+    """Returns the last known lag of each node before `end`, in bytes."""
     return {line["node"]: line["lag"] for line in lines if line["time"] < end}

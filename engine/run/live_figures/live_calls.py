@@ -12,7 +12,7 @@ import numpy as np
 
 from engine.formats.json_object import Json
 from engine.judge.calls import call_log
-from engine.judge.calls.call_log import CallLog, Line, Metered, begun, calls_of
+from engine.judge.calls.call_log import CallLog, Line, Metered, begun_between, calls_of
 from engine.records.events import CallsInterval, IntervalFigures
 from engine.runtime.clock import NS, now_ns
 
@@ -29,15 +29,15 @@ class LiveCalls:
         self._recent: deque[tuple[int, int, dict[str, int]]] = deque()  # end, passes and calls of intervals
 
     def record(self, node: str, to: str, readings: Iterable[Json]) -> None:
-        """To be called by any thread, with each `engine.proxy.metering.meter.Reading`."""
+        """Logs one node's `engine.proxy.metering.meter.Reading`s of its calls. Any thread may call it."""
         at = now_ns()
         with self._lock:
-            lines = [self._line(node, to, at, reading) for reading in readings]
+            lines = [self._build_log_line(node, to, at, reading) for reading in readings]
             self._log.add(lines)
             with suppress(OSError), self._path.open("a") as file:  # the run notices a full disk by itself
                 file.write("".join(f"{json.dumps(line)}\n" for line in lines))
 
-    def _line(self, node: str, to: str, at: int, reading: Json) -> Line:
+    def _build_log_line(self, node: str, to: str, at: int, reading: Json) -> Line:
         calls, connections = self._seen.get(reading["meter"], (0, 0))
         ended, first = call_log.unpack(reading["ended"]), reading["first"]
         self._seen[reading["meter"]] = first + len(ended), reading["connections"]
@@ -58,16 +58,16 @@ class LiveCalls:
         }
 
     def is_complete(self, end: int) -> bool:
-        """Whether each meter that still answers has been read after `end`."""
+        """Returns whether each meter that still answers has been read after `end`."""
         with self._lock:
             read = [meter.until + meter.offset for meter in self._log.meters.values()]
         return all(at >= end or at < now_ns() - MAX_DELAY for at in read)
 
     def add_to(self, figures: IntervalFigures, start: int, end: int) -> None:
-        """To be called for each interval in turn, when its passes are in `figures`."""
+        """Adds the calls of one interval to `figures`. Call it for each in turn, once its passes are in there."""
         with self._lock:
             names = dict.fromkeys(meter.to for meter in self._log.meters.values())
-            rows = [_figures(to, self._log.to(to), start, end) for to in names]
+            rows = [_call_figures(to, self._log.to(to), start, end) for to in names]
             for meter in self._log.meters.values():
                 meter.forget(end)
         if not rows:
@@ -84,14 +84,14 @@ class LiveCalls:
         figures["calls"] = rows
 
 
-def _figures(to: str, meters: list[Metered], start: int, end: int) -> CallsInterval:
+def _call_figures(to: str, meters: list[Metered], start: int, end: int) -> CallsInterval:
     calls = calls_of(meters)
     timed = calls[~np.isin(calls["outcome"], call_log.UNTIMED) & (calls["ended"] >= start)]
     gave_up = timed[np.isin(timed["outcome"], call_log.GIVEN_UP) & (timed["ended"] < end)]
     waits = np.minimum(timed["ended"], end) - timed["began"]
     return {
         "to": to,
-        "calls": len(begun(calls, start, end)),
+        "calls": len(begun_between(calls, start, end)),
         "per_pass": None,
         "connections": sum(meter.connections(start, end) for meter in meters),
         "wait": round(int(waits.max()) / NS, 6) if (waits >= 0).any() else None,

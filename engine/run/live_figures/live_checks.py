@@ -19,7 +19,7 @@ class LiveChecks:
         self._feeds = {name: EventFeed(live) for name, live in online.items()}
 
     def first_violation(self, *, final: bool = False) -> tuple[str, Finding] | None:
-        """The name of the checker and its finding, returned once; `final` is when nothing more will be written."""
+        """Returns the first finding with its checker's name, only once. `final` says that nothing more is written."""
         if not self._feeds:
             return None
         try:
@@ -27,7 +27,7 @@ class LiveChecks:
             violations = [
                 (name, finding)
                 for name, feed in self._feeds.items()
-                for finding in _findings(feed, events, final)
+                for finding in _feed_events(feed, events, final)
             ]
         except Exception:  # the run goes on without live checks; the judge reports the error at the end
             self._feeds = {}
@@ -35,14 +35,14 @@ class LiveChecks:
         if not violations:
             return None
         self._feeds = {}
-        return min(violations, key=lambda violation: certain(violation[1]))
+        return min(violations, key=lambda violation: time_of_proof(violation[1]))
 
 
-def _findings(feed: EventFeed, events: Iterable[Json], final: bool) -> list[Finding]:
+def _feed_events(feed: EventFeed, events: Iterable[Json], final: bool) -> list[Finding]:
     return [*feed.feed(events), *(feed.close() if final else [])]
 
 
-def certain(finding: Finding) -> int:
-    """When the last of its operations had ended, monotonic ns: from then on the violation is certain."""
+def time_of_proof(finding: Finding) -> int:
+    """Returns when the violation's last operation ended, in monotonic ns. From then on it is certain."""
     ends: list[int] = [op["completed"] or op["invoked"] for op in finding["operations"]]
     return max(ends)

@@ -28,7 +28,7 @@ class LiveJourneys:
     """`longest` are the most seconds that are ever asked for."""
 
     def __init__(self, experiment: Experiment, directory: Path, longest: float) -> None:
-        self.states = journeys.states(experiment)
+        self.states = journeys.journey_states(experiment)
         self.errors = [""]  # texts by number
         self._longest = longest
         self._began = 0
@@ -47,7 +47,7 @@ class LiveJourneys:
         self.errors += self._error_file.read()  # after the passes: a text is written before its pass
         if not len(new):
             return
-        self._untold, new = np.concatenate((self._untold, new)), recorded.measured(new)
+        self._untold, new = np.concatenate((self._untold, new)), recorded.measured_passes(new)
         for i, state in enumerate(self.states):
             good = new["latency"][(new["probe"] == i) & (new["status"] == Status.OK)] / NS
             self._usual[i] += good[: USUAL_PASSES - len(self._usual[i])].tolist()
@@ -57,7 +57,7 @@ class LiveJourneys:
             self._recent[i] = own[max(0, settled - _passes_in(state, self._longest)) :]
 
     def begin(self, at: int) -> None:
-        """Passes that were due before `at` (monotonic ns) are in no interval."""
+        """Leaves the passes that were due before `at` (monotonic ns) out of all intervals."""
         self._began = at
 
     def end_surge(self) -> None:
@@ -70,52 +70,57 @@ class LiveJourneys:
         """Adds the passes that were due before `end` and are in no interval yet. Returns those that failed."""
         due = self._untold["scheduled"]
         taken, self._untold = self._untold[(due >= self._began) & (due < end)], self._untold[due >= end]
-        counted = recorded.measured(taken)
+        counted = recorded.measured_passes(taken)
         for i, state in enumerate(self.states):
-            figures["probes"][state.name] = interval.probe(
+            figures["probes"][state.name] = interval.probe_figures(
                 counted, i, "any", state.tolerance, state.journey.timeout
             )
             figures.setdefault("passes", {})[state.name] = int((taken["probe"] == i).sum())
         failed: Samples = counted[counted["status"] != Status.OK]
         return failed
 
-    def _latest(self, i: int, over: float) -> Samples:
-        """As many passes as `over` seconds have, all ended. Counted, so that a slow rate or a gap leaves enough."""
+    def _latest_passes(self, i: int, over: float) -> Samples:
+        """Returns as many ended passes as `over` seconds have. They are counted, so that a gap leaves enough."""
         own = self._recent[i]
         settled: Samples = own[own["scheduled"] < self._complete_before][-_passes_in(self.states[i], over) :]
         return settled
 
     def measured(self, i: int, over: float) -> dict[str, float | None]:
-        window = readings(self._latest(i, over), i)
+        """Returns the availability and the latencies of journey `i` in the last `over` seconds."""
+        window = readings(self._latest_passes(i, over), i)
         return {**measures(window), "availability": availability(in_time(window, self.states[i].tolerance))}
 
-    def unsteady(self, over: float) -> list[str]:
-        """What was out of tolerance, in words; empty when all journeys were steady."""
-        return [f"{state.name}: {why}" for i, state in enumerate(self.states) if (why := self._why(i, over))]
+    def steady_state_problems(self, over: float) -> list[str]:
+        """Returns a text for each journey that was out of tolerance in the last `over` seconds."""
+        return [
+            f"{state.name}: {why}"
+            for i, state in enumerate(self.states)
+            if (why := self._why_unsteady(i, over))
+        ]
 
     def has_backlog(self, over: float) -> bool:
-        """Whether the latest passes of a journey took much longer than its first ones."""
+        """Returns whether the latest passes of a journey took much longer than its first ones."""
         return any(
-            self._latest(i, over)["latency"].max(initial=0) / NS > 2 * median(usual) + QUEUED
+            self._latest_passes(i, over)["latency"].max(initial=0) / NS > 2 * median(usual) + QUEUED
             for i, usual in enumerate(self._usual)
             if usual
         )
 
-    def _why(self, i: int, over: float) -> str:
+    def _why_unsteady(self, i: int, over: float) -> str:
         values = self.measured(i, over)
         limits = [out_of_bound(c, values.get(c.measure)) for c in self.states[i].tolerance.broken(values)]
         return ", ".join(limits) or ("" if values["availability"] else "no request succeeded")
 
     def has_errors(self, over: float) -> bool:
-        """Whether a journey that is not steady got an error, and was not only too slow."""
-        unsteady = (i for i in range(len(self.states)) if self._why(i, over))
-        return any(np.isin(self._latest(i, over)["status"], samples.ERRORS).any() for i in unsteady)
+        """Returns whether a journey that is not steady got an error, and was not only too slow."""
+        unsteady = (i for i in range(len(self.states)) if self._why_unsteady(i, over))
+        return any(np.isin(self._latest_passes(i, over)["status"], samples.ERRORS).any() for i in unsteady)
 
     def last_error(self, over: float) -> str:
-        """The latest error of the first journey that is not steady, as a sentence; "" without one."""
+        """Returns the latest error of the first journey that is not steady as a sentence, or ""."""
         for i, state in enumerate(self.states):
-            latest = self._latest(i, over)
-            if len(failed := latest[latest["status"] != Status.OK]) and self._why(i, over):
+            latest = self._latest_passes(i, over)
+            if len(failed := latest[latest["status"] != Status.OK]) and self._why_unsteady(i, over):
                 return f"Journey {state.name} fails at {self.errors[failed['error'][-1]].rstrip('.')}."
         return ""
 
@@ -127,13 +132,13 @@ class LiveJourneys:
         ]
 
     def have_run_for(self, over: float, since: int) -> bool:
-        """Whether the passes that `unsteady` looks at were all due after `since` (monotonic ns)."""
+        """Returns whether each journey has `over` seconds of passes that were due after `since` (monotonic ns)."""
         return all(
-            (self._latest(i, over)["scheduled"] >= since).sum() >= _passes_in(state, over)
+            (self._latest_passes(i, over)["scheduled"] >= since).sum() >= _passes_in(state, over)
             for i, state in enumerate(self.states)
         )
 
 
 def _passes_in(state: JourneyState, seconds: float) -> int:
-    """From the first to the last of them, that time passes."""
+    """Returns how many passes of the journey span this many seconds, from the first to the last."""
     return math.ceil(seconds / state.every - 1e-6) + 1

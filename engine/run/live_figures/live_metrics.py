@@ -15,7 +15,7 @@ from engine.formats.json_object import Json
 from engine.history import arrow_writer
 from engine.judge.availability.load_share import balancers
 from engine.judge.availability.node_recovery import is_well
-from engine.judge.availability.readings import Readings, deciding, of_node, readings
+from engine.judge.availability.readings import Readings, deciding_samples, node_readings, readings
 from engine.judge.availability.recovery import availability, in_time, measures
 from engine.judge.expectations import out_of_bound
 from engine.judge.histories import consistency
@@ -41,7 +41,7 @@ MAX_DELAY = 10.0  # seconds by which a prober on a busy machine may be late
 
 
 def width_for(experiment: Experiment, duration: float) -> float:
-    """How long an interval of the charts is, in seconds."""
+    """Returns the length of one interval of the charts, in seconds."""
     least = 2 * max(s.every for s in experiment.steady_state)
     least = max([least, *(min(1 / journey.rate, 1.0) for journey in experiment.journeys)])
     return next((w for w in WIDTHS if w >= least and duration / w <= MAX_INTERVALS), WIDTHS[-1])
@@ -66,7 +66,9 @@ class LiveMetrics:
         self.leaders = LineTail(directory / "leaders.jsonl")
         self._stall_path = directory / "stalls.jsonl"
         self.stalls = LineTail(self._stall_path)
-        self.checks = LiveChecks(consistency.counting(experiment), directory / arrow_writer.FILE_NAME)
+        self.checks = LiveChecks(
+            consistency.deciding_checkers(experiment), directory / arrow_writer.FILE_NAME
+        )
         self.slack = int((max(s.timeout for s in experiment.steady_state) + SLACK) * 1e9)  # ns
         self.lag = min(self.slack, max(int(SETTLED * 1e9), self.width) + int(SLACK * 1e9))  # ns
         if experiment.recovery.after_each:  # every fault pays for it, and the analysis needs one more check
@@ -99,14 +101,14 @@ class LiveMetrics:
         )
 
     def begin(self, at: int) -> None:
-        """The first interval begins at `at` (monotonic ns); operations that ended before it are in none."""
+        """Starts the first interval at `at` (monotonic ns), and drops the operations that ended before it."""
         self._next = at
         self.journeys.begin(at)
         ended = self._ops["scheduled"] + self._ops["latency"]
         self._ops = self._ops[ended >= at]
 
     def end(self, at: int) -> None:
-        """No interval lasts beyond `at` (monotonic ns): while the effects are read, nothing is measured."""
+        """Lets no interval last beyond `at` (monotonic ns), since nothing is measured while the effects are read."""
         self._end = at
 
     def read(self) -> None:
@@ -126,7 +128,7 @@ class LiveMetrics:
             self._samples = self._samples[self._samples["scheduled"] >= oldest]
 
     def intervals(self, *, final: bool = False) -> Iterator[tuple[int, IntervalFigures]]:
-        """The intervals that are complete now, each with the time (monotonic ns) at which it begins.
+        """Yields the intervals that are complete now, each with its start in monotonic ns.
 
         Unless `final`, only as many as take MAX_WORK: on a busy machine, one may take longer to compute than it lasts.
         """
@@ -137,10 +139,10 @@ class LiveMetrics:
             ):
                 return
             start, self._next = self._next, self._next + self.width
-            yield start, self._interval(start, self._next)
+            yield start, self._interval_figures(start, self._next)
 
     def _is_complete(self, end: int) -> bool:
-        """Whether each check that was due before `end` has been answered, also by a prober that this machine held up."""
+        """Returns whether each check due before `end` is answered, also by a prober that this machine held up."""
         now = now_ns()
         if now < end + int(WRITE_DELAY * 1e9) or not self.journeys.is_complete(end):
             return False
@@ -148,43 +150,49 @@ class LiveMetrics:
             return False
         return self._complete_before >= end or now > end + self.slack + int(MAX_DELAY * 1e9)
 
-    def _interval(self, start: int, end: int) -> IntervalFigures:
-        """The data of an `interval` event, see `docs/events.md`."""
-        samples = _scheduled(self._samples, start, end)
+    def _interval_figures(self, start: int, end: int) -> IntervalFigures:
+        """Returns the data of an `interval` event, as `docs/events.md` describes it."""
+        samples = _due_between(self._samples, start, end)
         has_workload = self.experiment.workload is not None
         ops, names = self._take_ops(end), [node.name for node in self.target.nodes]
-        of_target = _good(samples[np.isin(samples["probe"], self._own_probes)])
+        of_target = _good_samples(samples[np.isin(samples["probe"], self._own_probes)])
         good = ops[ops["status"] == Outcome.OK] if has_workload else of_target
-        sample_errors = (_without_standby(_bad(samples), len(samples)), self._sample_errors)
+        sample_errors = (_without_standby(_bad_samples(samples), len(samples)), self._sample_errors)
         figures: IntervalFigures = {
             "width": self.width / 1e9,
             "probes": {
-                s.name: interval.probe(samples, i, s.joins, s.tolerance, s.timeout)
+                s.name: interval.probe_figures(samples, i, s.joins, s.tolerance, s.timeout)
                 for i, s in enumerate(self.experiment.steady_state)
             },
-            "nodes": {node.name: interval.node(samples, i) for i, node in enumerate(self.target.nodes)},
-            "ops": interval.operations(ops, names, self._op_errors) if has_workload else None,
+            "nodes": {
+                node.name: interval.node_figures(samples, i) for i, node in enumerate(self.target.nodes)
+            },
+            "ops": interval.operation_figures(ops, names, self._op_errors) if has_workload else None,
         }
-        if heat := interval.heat(good["latency"]):
+        if heat := interval.heat_map_counts(good["latency"]):
             figures["heat"] = heat
         passes = self.journeys.add_to(figures, end)
         self.calls.add_to(figures, start, end)
-        if errors := interval.errors(
-            [sample_errors, (_bad(ops), self._op_errors), (passes, self.journeys.errors)]
+        if errors := interval.count_errors(
+            [sample_errors, (_bad_samples(ops), self._op_errors), (passes, self.journeys.errors)]
         ):
             figures["errors"] = errors
             if self._has_other_services:
-                figures["errors_by_service"] = self._errors_by_service(sample_errors[0], _bad(ops), passes)
+                figures["errors_by_service"] = self._errors_by_service(
+                    sample_errors[0], _bad_samples(ops), passes
+                )
         if lag := self._take_lags(end):
             figures["lag"] = lag
         if resources := self._take_resources(end):
             figures["resources"] = resources
-        if answered := interval.answered(self._of_balancers(of_target), self._sample_errors):
+        if answered := interval.count_answers_by_server(
+            self._answers_of_balancers(of_target), self._sample_errors
+        ):
             figures["answered"] = answered
         return figures
 
     def _errors_by_service(self, checks: Samples, ops: Samples, passes: Samples) -> dict[str, dict[str, int]]:
-        """Those of the workload count for the target."""
+        """Counts the errors of each service. Those of the workload count for the target."""
         services = np.array([state.service for state in self.experiment.steady_state])
         found = {}
         of_journeys = np.array([state.service for state in self.journeys.states], str)
@@ -193,12 +201,12 @@ class LiveMetrics:
                 (checks[services[checks["probe"]] == service], self._sample_errors),
                 (passes[of_journeys[passes["probe"]] == service], self.journeys.errors),
             ]
-            if errors := interval.errors(parts if service else [*parts, (ops, self._op_errors)]):
+            if errors := interval.count_errors(parts if service else [*parts, (ops, self._op_errors)]):
                 found[service] = errors
         return found
 
-    def _of_balancers(self, good: Samples) -> Samples:
-        """The answers of nodes that have named several servers so far, and so are balancers."""
+    def _answers_of_balancers(self, good: Samples) -> Samples:
+        """Returns the answers of the nodes that have named several servers so far, and so are balancers."""
         named = good[good["error"] > 0]
         if not len(named):
             return named
@@ -207,20 +215,20 @@ class LiveMetrics:
         return named[np.isin(named["node"], list(balancers(pairs)))]
 
     def _take_ops(self, end: int) -> Samples:
-        """The operations that ended before `end`; they are then forgotten."""
+        """Returns the operations that ended before `end`, and forgets them."""
         ended = self._ops["scheduled"] + self._ops["latency"] < end
         ops: Samples = self._ops[ended]
         self._ops = self._ops[~ended]
         return ops
 
     def _take_lags(self, end: int) -> dict[str, int]:
-        """How many bytes each node was behind its leader at `end`; older lags are then forgotten."""
-        lags = interval.lags(self._lags, end)
+        """Returns how many bytes each node was behind its leader at `end`, and forgets older lags."""
+        lags = interval.latest_lags(self._lags, end)
         self._lags = [line for line in self._lags if line["time"] >= end]
         return lags
 
     def _take_resources(self, end: int) -> list[NodeResources]:
-        """The latest sample of each node before `end`, with the restarts of those that it replaces."""
+        """Returns each node's latest sample before `end`, with the restarts of the samples that it replaces."""
         latest: dict[tuple[str, str], NodeResources] = {}
         for entry in self._resources:
             if entry["time"] < end:
@@ -233,7 +241,7 @@ class LiveMetrics:
         return list(latest.values())
 
     def settled_until(self) -> int:
-        """The time (monotonic ns) until which all checks are answered and read; a busy machine may be late with that."""
+        """Returns the time in monotonic ns until which all checks are answered and read. A busy host may lag."""
         self.read()
         if self._complete_before:
             lag = self._preflight_lag if self._next is None else self.lag
@@ -241,15 +249,15 @@ class LiveMetrics:
         return now_ns() - self.slack
 
     def has_measured(self, over: float, since: int) -> bool:
-        """Whether the last `over` seconds of checks and of passes all came after `since` (monotonic ns)."""
+        """Returns whether the last `over` seconds of checks and passes all came after `since` (monotonic ns)."""
         return self.settled_until() - since >= over * 1e9 and self.journeys.have_run_for(over, since)
 
     def has_stalled(self, since: int) -> bool:
-        """Whether the prober has left out checks after `since` (monotonic ns), because this machine held it up."""
+        """Returns whether the prober left out checks after `since` (monotonic ns), because this host held it up."""
         return any(stall["to"] > since for stall in LineTail(self._stall_path).read())
 
     def measured(self, i: int, over: float) -> dict[str, float | None]:
-        """What probe `i` measured in the last `over` seconds whose checks are all answered."""
+        """Returns what probe `i` measured in the last `over` seconds whose checks are all answered."""
         window, tolerance = self._window(i, over), self.experiment.steady_state[i].tolerance
         return {**measures(window), "availability": availability(in_time(window, tolerance))}
 
@@ -258,36 +266,36 @@ class LiveMetrics:
         return readings(self.latest(max(over, MIN_CHECKS * state.every)), i, state.joins)
 
     def latest(self, over: float) -> Samples:
-        """The checks of the last `over` seconds that are all answered."""
+        """Returns the checks of the last `over` seconds that are all answered."""
         end = self.settled_until()
-        return _scheduled(self._samples, end - int(over * 1e9), end)
+        return _due_between(self._samples, end - int(over * 1e9), end)
 
     def since(self, moment: int) -> Samples:
-        """The answered checks that were due after that moment (monotonic ns)."""
+        """Returns the answered checks that were due after that moment (monotonic ns)."""
         self.read()
-        return _scheduled(self._samples, moment, self._complete_before)
+        return _due_between(self._samples, moment, self._complete_before)
 
-    def unwell(self, nodes: Iterable[str], over: float) -> list[str]:
-        """Those of the target's `nodes` that did not answer well by themselves throughout the last `over` seconds."""
+    def unhealthy_nodes(self, nodes: Iterable[str], over: float) -> list[str]:
+        """Returns which of the target's `nodes` did not answer well by themselves throughout the last `over` seconds."""
         samples, wanted = self.latest(over), set(nodes)
         return [
             node.name
             for i, node in enumerate(self.target.nodes)
-            if node.name in wanted and not is_well(of_node(samples, i).good)
+            if node.name in wanted and not is_well(node_readings(samples, i).good)
         ]
 
     def failing(self, nodes: Iterable[str]) -> list[str]:
-        """Those of the target's `nodes` whose newest check has failed. `unwell` sees such a check only later."""
+        """Returns which of the target's `nodes` failed their newest check, even if that has not settled yet."""
         self.read()
         wanted = set(nodes)
         return [
             node.name
             for i, node in enumerate(self.target.nodes)
-            if node.name in wanted and not of_node(self._samples, i).good[-1:].all()
+            if node.name in wanted and not node_readings(self._samples, i).good[-1:].all()
         ]
 
-    def unsteady(self, over: float) -> list[str]:
-        """What was out of tolerance in the last `over` seconds, in words; empty when all was steady.
+    def steady_state_problems(self, over: float) -> list[str]:
+        """Returns a text for each probe or journey that was out of tolerance in the last `over` seconds.
 
         A probe without one success is never steady, whatever its tolerance.
         """
@@ -298,44 +306,44 @@ class LiveMetrics:
             if limits or values["availability"] == 0:
                 who = f"{state.service}: " if state.service else ""
                 problems.append(f"{who}{', '.join(limits) or 'no check succeeded'}")
-        return problems + self.journeys.unsteady(over)
+        return problems + self.journeys.steady_state_problems(over)
 
     def has_errors(self, over: float) -> bool:
-        """Whether a probe or journey that is not steady got an error in that time, and was not only too slow."""
-        bad = _bad(self.latest(over))
+        """Returns whether a probe or journey that is not steady got an error, and was not only too slow."""
+        bad = _bad_samples(self.latest(over))
         for i, state in enumerate(self.experiment.steady_state):
-            values, statuses = self.measured(i, over), deciding(bad, i, state.joins)["status"]
+            values, statuses = self.measured(i, over), deciding_samples(bad, i, state.joins)["status"]
             is_unsteady = state.tolerance.broken(values) or values["availability"] == 0
             if is_unsteady and np.isin(statuses, ERRORS).any():
                 return True
         return self.journeys.has_errors(over)
 
     def last_error(self, over: float) -> tuple[str, str]:
-        """The name of the first probe that is not steady and had an error in that time, and its latest error."""
-        bad = _bad(self.latest(over))
+        """Returns the name and the latest error of the first probe that is not steady and had an error."""
+        bad = _bad_samples(self.latest(over))
         for i, state in enumerate(self.experiment.steady_state):
-            values, own = self.measured(i, over), deciding(bad, i, state.joins)
+            values, own = self.measured(i, over), deciding_samples(bad, i, state.joins)
             if len(own) and (state.tolerance.broken(values) or values["availability"] == 0):
                 errors = own[own["status"] != Status.STANDBY]
                 return state.name, self._sample_errors[(errors if len(errors) else own)["error"][-1]]
         return "", ""
 
 
-def _good(samples: Samples) -> Samples:
+def _good_samples(samples: Samples) -> Samples:
     good: Samples = samples[samples["status"] == Status.OK]
     return good
 
 
-def _bad(samples: Samples) -> Samples:
-    """Samples that were not answered well; the status of an operation is 0 for success, too."""
+def _bad_samples(samples: Samples) -> Samples:
+    """Returns the samples that were not answered well. An operation's status is 0 for success too."""
     bad: Samples = samples[samples["status"] != Status.OK]
     return bad
 
 
 def _without_standby(bad: Samples, total: int) -> Samples:
-    """That a standby leaves the answer to another node is an error only while no node answers."""
+    """Drops the answers of standbys, unless all checks failed: they are errors only while no node answers."""
     return bad if len(bad) == total else bad[bad["status"] != Status.STANDBY]
 
 
-def _scheduled(samples: Samples, start: int, end: int) -> Samples:
+def _due_between(samples: Samples, start: int, end: int) -> Samples:
     return samples[(samples["scheduled"] >= start) & (samples["scheduled"] < end)]

@@ -143,6 +143,7 @@ class _Service:
             lane.fire(now)
 
     def add(self, scheduled: int, latency: int, probe: int, node: int, status: int, error: str = "") -> None:
+        """Takes the result of one node's check, and reports the whole service once all its nodes have answered."""
         nodes = self._open.get(scheduled)
         if nodes is None:
             return
@@ -169,7 +170,7 @@ class _Service:
         if None not in nodes:
             del self._open[scheduled]
             answers = [check for check in nodes if check]
-            whole: Check = {"nodes": self._with_leader(answers[: len(self._target.nodes)])}
+            whole: Check = {"nodes": self._add_roles(answers[: len(self._target.nodes)])}
             if self._target.entry:
                 whole["entry"] = self._entry_for_writers(answers[-1])
             self._report(self.key, whole, scheduled not in self._unplanned)
@@ -187,7 +188,7 @@ class _Service:
             return {**entry, "health": Health.FAILING, "answer": AT_REPLICA, "took": None}
         return entry
 
-    def _with_leader(self, nodes: list[NodeCheck]) -> list[NodeCheck]:
+    def _add_roles(self, nodes: list[NodeCheck]) -> list[NodeCheck]:
         views = [session.view for session in self._sessions[: len(nodes)]]
         if self._roles is None and self._may_be_cluster and any(views):
             self._roles = Roles(self._target)
@@ -233,6 +234,7 @@ class _NodeSession(Session):
                 await self._session.close()
 
     async def _ask(self) -> Reading:
+        """Checks the node, again at once if a kept connection was closed, and notes the time and its view of the leader."""
         start = now_ns()
         reading = await self._session.look()
         if (
@@ -249,7 +251,7 @@ class _NodeSession(Session):
             reading = await self._session.look()
         took = (reading.took or now_ns() - asked) / NS
         if reading.ok and isinstance(own := self._session.session, Leads):
-            self.view = await _view(own, self._timeout * 0.9 - (now_ns() - start) / NS)
+            self.view = await _ask_for_view(own, self._timeout * 0.9 - (now_ns() - start) / NS)
         self.took = took
         return reading
 
@@ -275,7 +277,7 @@ class _NodeSession(Session):
 _closing: set[asyncio.Task[None]] = set()  # the loop itself keeps no reference to its tasks
 
 
-async def _view(session: Leads, timeout: float) -> View | None:
+async def _ask_for_view(session: Leads, timeout: float) -> View | None:
     try:
         async with asyncio.timeout(timeout):
             return await session.view()

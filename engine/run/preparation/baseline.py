@@ -7,7 +7,7 @@ import numpy as np
 
 from engine.errors import EngineError
 from engine.experiment import Experiment
-from engine.judge.availability.node_recovery import Lane, expected_to_work, lanes, working
+from engine.judge.availability.node_recovery import Lane, expected_to_work, lanes, working_lanes
 from engine.judge.availability.workload_flow import ENOUGH, Usual, flows, usual_flows
 from engine.judge.clusters.leadership import leaders, strays
 from engine.judge.result import LeaderView
@@ -61,7 +61,7 @@ class Baseline:
                 )
 
     def is_matched(self, checks: Samples, since: int, unwanted: Mapping[str, set[str]]) -> bool:
-        """Whether nodes, leaders and workload are as before.
+        """Returns whether the nodes, the leaders and the workload are as before the faults.
 
         `checks` are the latest ones, and `since` is when the last rollback ended, in monotonic ns. `unwanted` are
         the nodes of each service that were scaled away.
@@ -69,7 +69,9 @@ class Baseline:
         wanted = [lane for lane in self.lanes if lane.node_name not in unwanted.get(lane.service, ())]
         if self._nodes_behind().difference(self._behind_before, unwanted.get(self._target, ())):
             return False
-        return self._has_same_roles() and working(wanted, checks) == wanted and self._workload_works(since)
+        return (
+            self._has_same_roles() and working_lanes(wanted, checks) == wanted and self._workload_works(since)
+        )
 
     def _nodes_behind(self) -> set[str]:
         self._catch_up_states |= {line["node"]: line for line in self._catch_up_file.read()}

@@ -10,7 +10,7 @@ from engine import inspection, undo
 from engine.drivers import RemoteDriver, driver_for
 from engine.errors import EngineError
 from engine.experiment import Experiment, destinations
-from engine.faults import Fault, others, own_disks
+from engine.faults import Fault, other_nodes, own_disks
 from engine.faults.own_disks import survey
 from engine.formats.text import join
 from engine.inspection import checks
@@ -36,10 +36,10 @@ class DiskMover:
     def open(
         self, experiment: Experiment, target: Target, seconds: float, settle: Callable[[Target], None]
     ) -> None:
-        """Restarts one node at a time, and the leader last. `settle` waits until a service answers again."""
+        """Moves the nodes onto their own disks, one at a time and the leader last. `settle` waits for a service."""
         services: dict[str, Target] = {}
         wanted: dict[tuple[str, str], Fault] = {}  # by the service, empty for the target, and the node
-        for step in destinations.bound(experiment).faults:
+        for step in destinations.bind_services(experiment).faults:
             service = services[step.service] = step.service_in(target)
             for node in step.fault.candidates(service):
                 if fault := step.fault.beneath(node, wanted.get((step.service, node.name))):
@@ -47,7 +47,7 @@ class DiskMover:
         for (name, node_name), fault in wanted.items():  # any refusal comes before the first restart
             node = services[name].node(node_name)
             if not isinstance(driver := driver_for(node, fault.required())[1], RemoteDriver):
-                undo.capture(fault, driver, node, others(services[name], [node_name]))
+                undo.capture(fault, driver, node, other_nodes(services[name], [node_name]))
         for name, service in services.items():
             if not (nodes := [node for own, node in wanted if own == name]):
                 continue
@@ -59,14 +59,14 @@ class DiskMover:
             whole, records = Roles.of(checks.ask_nodes(service)), dict[str, UndoRecord]()
             self._moved.append((service, whole, records))
             for node in _followers_first(service, nodes):
-                fault, peers = wanted[name, node.name], others(service, [node.name])
+                fault, peers = wanted[name, node.name], other_nodes(service, [node.name])
                 if isinstance(fault, own_disks.MoveToDisks) and survey.host_of(node):
                     fault = replace(fault, delay=TURN * len(records))
                 records[node.name] = self._records.stand(own_disks.NAME, node, fault, seconds, name, peers)
                 _wait_until_whole(service, whole, settle)
 
     def close(self) -> None:
-        """Idempotent."""
+        """Moves the nodes back to their own directories, the followers first. It can be called twice."""
         left = {record.id: record for record in self._records.take()}
         try:
             while self._moved:
@@ -102,7 +102,7 @@ class DiskMover:
 
 
 def _followers_first(service: Target, names: Sequence[str]) -> Iterator[Node]:
-    """Asks for the leader before each node, since a restart may change it."""
+    """Yields the nodes with the leader last. It asks for the leader before each, since a restart may change it."""
     left = list(names)
     while left:
         leader = None

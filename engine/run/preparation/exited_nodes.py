@@ -19,13 +19,13 @@ def remember(state: Path, services: Sequence[Target]) -> None:
         exited_nodes.remember(state, service)
 
 
-def start(
+def start_exited(
     state: Path,
     target: Target,
     end_if_stopped: Callable[[], None],
     on_failure: Callable[[str], None] = lambda node: None,
 ) -> Iterator[str]:
-    """Yields a note for each node once its driver finds it again.
+    """Starts the target's nodes that have exited, and yields a note for each once its driver finds it again.
 
     If one does not start, it gives its name to `on_failure`, and raises EngineError.
     """
@@ -43,7 +43,7 @@ def start(
         yield f"{node.name} had exited and was started again: {now.text}"
 
 
-def find(services: Sequence[Target]) -> Iterator[tuple[str, str]]:
+def find_exited(services: Sequence[Target]) -> Iterator[tuple[str, str]]:
     """Yields the service and the name of each node whose driver finds no process."""
     for service in services:
         for node in service.nodes:

@@ -14,8 +14,8 @@ ELECTION_TIMEOUT = 10.0  # seconds; the service is already in steady state
 RETRY_INTERVAL = 0.25  # seconds
 
 
-def find(service: Target, meanwhile: Callable[[], None]) -> str:
-    """The leader's name. Calls `meanwhile` while it waits for an election. Raises Refused."""
+def wait_for_leader(service: Target, meanwhile: Callable[[], None]) -> str:
+    """Returns the leader's name. It calls `meanwhile` while it waits for an election. Raises Refused."""
     if not has_leader(service):
         raise _refusal(service, "its nodes don't report roles")
     if service.connection.port_only:
@@ -33,6 +33,7 @@ def find(service: Target, meanwhile: Callable[[], None]) -> str:
 
 
 def _only_leader(service: Target) -> str:
+    """Returns the name of the service's one leader. Raises Refused if it has none or several."""
     answers = checks.ask_nodes(service)
     views = [answer.view for answer in answers]
     if not any(views):
@@ -51,7 +52,7 @@ def _only_leader(service: Target) -> str:
 
 
 def _refusal(service: Target, why: str, remedy: str = "") -> Refused:
-    remedy = remedy or kinds.of(service.kind).leader_remedy
+    remedy = remedy or kinds.facts_of(service.kind).leader_remedy
     by_name = f"a node in the fault, such as {service.nodes[0].name}."
     return Refused(
         f"No leader found for {service.name}: {why}.",

@@ -21,7 +21,7 @@ from engine.clients import REGISTRY as CLIENTS
 from engine.clients.shared import client_choice
 from engine.formats.json_object import Json
 from engine.parameters import build
-from engine.target import Target, identity
+from engine.target import Target, normalize_address
 from engine.workloads import REGISTRY as WORKLOADS
 
 PREFIX = re.compile(r"chaosboard/.+-[0-9a-f]{8}")
@@ -54,7 +54,7 @@ class Leftovers:
         self._record: Record = {
             "kind": service.kind,
             "environment": service.environment,
-            "addresses": [identity(node.address) for node in service.nodes],
+            "addresses": [normalize_address(node.address) for node in service.nodes],
             "database": service.connection.database,
             "workload": workload,
             "prefix": dataset.use.prefix,
@@ -72,14 +72,14 @@ class Leftovers:
         return self._file is not None
 
     def begin(self) -> None:
-        """To be called before the first write."""
+        """Writes and locks the record of this run's data. Call it before the first write."""
         if self._is_removable:
             with suppress(OSError):
                 lock = files.lock(self._path, json.dumps(self._record))
                 self._file = None if isinstance(lock, str) else lock
 
     def count_operation(self) -> None:
-        """To be called before each operation."""
+        """Counts an operation before it is sent, and keeps the record's upper bound ahead of the count."""
         self._operations += 1
         if self._file and self._operations > self._record["operations"]:
             self._record["operations"] += max(MIN_STEP, self._operations // 10)
@@ -87,7 +87,7 @@ class Leftovers:
                 os.pwrite(self._file.fileno(), json.dumps(self._record).encode(), 0)  # it never gets shorter
 
     def forget(self) -> None:
-        """The data of this run is removed, unless it is kept."""
+        """Deletes this run's record once its data is removed, unless the data is kept."""
         if not self._record["is_kept"]:
             with suppress(OSError):
                 self._path.unlink()
@@ -98,8 +98,8 @@ class Leftovers:
             self._file = None
 
     async def remove_earlier(self, removed: Callable[[Dataset], None]) -> None:
-        """Calls `removed` with each dataset that is gone."""
-        for path, record in self._abandoned()[:MAX_RECORDS]:
+        """Removes the data that earlier runs have left, and calls `removed` with each dataset that is gone."""
+        for path, record in self._abandoned_records()[:MAX_RECORDS]:
             with suppress(Exception):  # the record stays for the next run, and this run must not fail
                 dataset = self._reopen(record)
                 async with asyncio.timeout(TIMEOUT):
@@ -107,7 +107,7 @@ class Leftovers:
                 removed(dataset)
                 path.unlink()
 
-    def _abandoned(self) -> list[tuple[Path, Record]]:
+    def _abandoned_records(self) -> list[tuple[Path, Record]]:
         found: list[tuple[int, Path, Record]] = []
         for path in self._folder.glob("*.json"):
             with suppress(OSError, ValueError, LookupError, TypeError):
@@ -120,7 +120,7 @@ class Leftovers:
         return [(path, record) for _, path, record in sorted(found, reverse=True)]
 
     def _is_of_this_service(self, record: Record) -> bool:
-        """Another cluster may have had its name. The addresses that a selector finds may all have changed."""
+        """Returns whether the record is of this cluster, and not of a namesake. A selector's addresses may all change."""
         is_here = record.get("environment", self._service.environment) == self._service.environment
         has_same_nodes = (self._service.selector and is_here) or set(record["addresses"]) & set(
             self._record["addresses"]
@@ -149,7 +149,7 @@ def _is_due(record: Record) -> bool:
 
 
 async def _remove(dataset: Dataset, operations: int) -> None:
-    """Raises Failed or Unknown."""
+    """Removes an abandoned dataset, in up to ATTEMPTS attempts. Raises Failed or Unknown."""
     if not _can_remove(dataset):
         raise Failed(dataset.kept)
     for attempt in range(1, ATTEMPTS + 1):

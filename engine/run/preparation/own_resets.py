@@ -30,8 +30,8 @@ def remember(state: Path, services: Iterable[Target], reset: Sequence[str]) -> N
             files.write(_file(state, service), {"to": list(reset), "at": time.time()})
 
 
-def take(state: Path, services: Iterable[Target]) -> list[str]:
-    """Returns what the previous run has remembered, once."""
+def take_remembered(state: Path, services: Iterable[Target]) -> list[str]:
+    """Returns the services to which the previous run has closed connections, and forgets them."""
     reset: list[str] = []
     for service in services:
         if stored := files.read(file := _file(state, service)):
@@ -40,8 +40,8 @@ def take(state: Path, services: Iterable[Target]) -> list[str]:
     return list(dict.fromkeys(reset))
 
 
-def note(directory: Path) -> str:
-    """Says how many of the run's first passes met reset connections; "" if none did."""
+def describe_failed_passes(directory: Path) -> str:
+    """Says how many of the run's first passes met reset connections, or returns "" if none did."""
     start = files.read(directory / recorded.START) or {}
     if not (failed := start.get("failed_after_reset")):
         return ""
@@ -69,5 +69,5 @@ class Healing:
         return is_tolerated
 
     def needs_more(self, good: int) -> bool:
-        """After `good` passes in a row. A pool may hand out its connections in any order."""
+        """Returns whether more passes must follow `good` ones in a row. A pool hands out connections in any order."""
         return self._may_go_on and good < max(MIN_GOOD, 2 * self.failed)

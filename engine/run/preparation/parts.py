@@ -44,7 +44,7 @@ from engine.target import Node, Target
 from engine.target.clients import refuse_forbidden
 from engine.target.followers import Follower
 from engine.target.host_logins import pin_refusal
-from engine.target.local_paths import anchored
+from engine.target.local_paths import with_absolute_paths
 
 
 class RunEnded(Exception):
@@ -105,27 +105,32 @@ class RunParts:
 
         # The child processes of a run install nothing.
         extras.install(plug_ins(experiment, target, *watched, *services))
-        target = backends.pinned(target)  # a later change of the current context must not move the run
+        target = backends.pin_service(target)  # a later change of the current context must not move the run
         target = replace(target, connection=target.connection.over(experiment.connection))
-        target = drivers.find(anchored(pin_refusal(target)))
+        target = drivers.find(with_absolute_paths(pin_refusal(target)))
         services, watched = [*map(pin_refusal, services)], [*map(pin_refusal, watched)]
-        target = unused_addresses.dropped(experiment, target)
+        target = unused_addresses.drop_invented_addresses(experiment, target)
         if experiment.has_open_loss:
             others = {s.name: s for s in (*experiment.targets, *services, *watched) if s.name != target.name}
             experiment = experiment.with_lost_services([target, *map(_with_nodes, others.values())])
         with_faults = experiment.fault_services
         to_watch = (*(s for s in services if s.name in with_faults), *watched, *experiment.watched_targets)
-        found = (journeys.sealed(_with_nodes(anchored(s) if s.name in with_faults else s)) for s in to_watch)
+        found = (
+            journeys.seal_journeys(_with_nodes(with_absolute_paths(s) if s.name in with_faults else s))
+            for s in to_watch
+        )
         self.watched = tuple({service.name: service for service in found}.values())
-        self.target = target = journeys.sealed(target)
+        self.target = target = journeys.seal_journeys(target)
         experiment, other_services = _bind_services(
             experiment.on(target).watching(self.watched, target), (target, *self.watched), services
         )
         self.services = (target, *self.watched)  # all whose steady state is checked
         self.other_services = other_services  # all known ones but the target
         self.other_victims = [s for s in self.watched if s.name in experiment.fault_services]
-        self.expensive_checks = [] if files.halted(state) else check_cost.find(experiment, self.services)
-        self.experiment = experiment = check_cost.slowed(experiment, self.expensive_checks)
+        self.expensive_checks = (
+            [] if files.current_halt(state) else check_cost.find_expensive_checks(experiment, self.services)
+        )
+        self.experiment = experiment = check_cost.slow_down_checks(experiment, self.expensive_checks)
         self.directory = directory
         self.state = state
         self.stop = stop
@@ -219,7 +224,7 @@ class RunParts:
 
     def end_if_halted(self) -> None:
         """Raises RunEnded while *Halt all* is in force."""
-        if halt := files.halted(self.state):
+        if halt := files.current_halt(self.state):
             raise RunEnded("halted", capitalize(str(halt)))
 
     def share_secrets(self) -> None:
@@ -231,21 +236,21 @@ class RunParts:
 
     def follow_nodes(self) -> None:
         """Passes new addresses of nodes to the child processes and the injector, and reports what has changed."""
-        for service, texts in self.nodes.moved():
+        for service, texts in self.nodes.take_moves():
             refuse_forbidden(service.nodes)
             self.observers.follow(service)
             self.journeys.follow(service)
             self.injector.follow(service)  # so that a node means the same pod to its probe and its fault
             for text in texts:
                 self.report.emit("note", level="info", text=text, service=service.name)
-        for name, node, wanted in self.nodes.scaled():
+        for name, node, wanted in self.nodes.take_scalings():
             text = f"{node}: {'wanted again' if wanted else 'no longer wanted, its workload was scaled down'}"
             self.report.emit("note", level="info", text=text, node=node, service=name, wanted=wanted)
         self.report_node_changes()
 
     def report_node_changes(self) -> None:
         """Reports what happened to nodes, such as an exit. It is a warning if the node has had no fault."""
-        for change in self.nodes.turns():
+        for change in self.nodes.take_notes():
             self.left_down.note(change)
             level = "info" if change.node in self.injector.nodes_hit_in(change.service) else "warn"
             subject = {"node": change.node, "service": change.service}
@@ -259,7 +264,7 @@ class RunParts:
         """
 
         def in_a_hurry() -> bool:
-            return not finished or bool(self.stop() or files.halted(self.state))
+            return not finished or bool(self.stop() or files.current_halt(self.state))
 
         self.host.close()
         self.nodes.stop_watching()
@@ -296,7 +301,7 @@ class RunParts:
 def _with_nodes(service: Target) -> Target:
     """Returns the service with the nodes that its driver finds now. An error names the service."""
     try:
-        return drivers.find(backends.pinned(service))
+        return drivers.find(backends.pin_service(service))
     except EngineError as error:
         error.args = (f"Can't find the nodes of {service.name}: {error}",)
         raise
@@ -311,8 +316,8 @@ def _bind_services(
     """
     known = {service.name: service for service in (*experiment.targets, *others, *involved)}
     experiment = journeys.with_all_journeys(experiment, list(known.values()))
-    named = {*experiment.journey_services, *destinations.services(experiment)}
+    named = {*experiment.journey_services, *destinations.called_services(experiment)}
     lacking_nodes = named - {service.name for service in involved}
     known |= {name: _with_nodes(known[name]) for name in lacking_nodes & known.keys()}
     all_but_target = [service for service in known.values() if service.name != experiment.target]
-    return destinations.bound(experiment, known.values()), all_but_target
+    return destinations.bind_services(experiment, known.values()), all_but_target

@@ -15,7 +15,7 @@ from engine.inspection.dependencies import failover
 from engine.probes import Probe
 from engine.run.preparation import exited_nodes, own_resets, refusals, settings_record
 from engine.run.preparation.parts import RunParts
-from engine.run.preparation.versions import in_words, versions
+from engine.run.preparation.versions import describe_versions, versions
 from engine.run.summary import summary
 from engine.run.watchers.balance_watch import why_not_readable
 from engine.runtime.clock import now_ns
@@ -61,7 +61,7 @@ def check_experiment(run: RunParts) -> None:
 def prepare_nodes(run: RunParts) -> None:
     """Starts the nodes that exist only for this run, and opens the proxies (links) that inject faults into a node's traffic."""
     nodes = (node for service in (run.target, *run.other_victims) for node in service.nodes)
-    for node in (*destinations.links(run.experiment), *nodes):
+    for node in (*destinations.link_nodes(run.experiment), *nodes):
         for name, driver in drivers.drivers_of(node):
             if name == "link":
                 run.links.open(node, driver)
@@ -76,7 +76,7 @@ def handle_exited_nodes(run: RunParts) -> None:
     """
     if run.experiment.exited == "start":
         failed = partial(run.injector.failed_starts.add, run.target.name, after="its exit")
-        for text in exited_nodes.start(run.state, run.target, run.end_if_stopped, failed):
+        for text in exited_nodes.start_exited(run.state, run.target, run.end_if_stopped, failed):
             run.report.emit("note", level="info", text=text)
         run.target = run.injector.target = run.observers.target = drivers.follow(run.target)
     if run.experiment.exited:
@@ -85,7 +85,7 @@ def handle_exited_nodes(run: RunParts) -> None:
 
 def report_exited_nodes(run: RunParts) -> None:
     """Reports the nodes that are not running, so that an assessment can start them before its next run."""
-    for service, node in exited_nodes.find(run.services):
+    for service, node in exited_nodes.find_exited(run.services):
         text = f"{node} is not running"
         run.report.emit("note", level="warn", text=text, node=node, service=service, running=False)
 
@@ -106,7 +106,7 @@ def wait_until_reachable(run: RunParts, usual_timeout: float, settle_timeout: fl
         )
         timeout = max([service.connection.timeout or TIMEOUT, *(state.timeout for state in states)])
         check = partial(_still_unreachable, service, timeout, probe, end)
-        if missing := run.pace.wait_out(check, run.end_if_stopped):
+        if missing := run.pace.wait_for_quota(check, run.end_if_stopped):
             raise refusals.out_of_reach(service, missing)
         entry_probe = next((state.probe for state in states if state.entry), None)
         if entry_probe and (missing := _still_unreachable(service.for_clients(), timeout, entry_probe, end)):
@@ -134,13 +134,13 @@ def inspect_target(run: RunParts) -> None:
     Raises Refused if a dry run shows that a fault can't be injected on its nodes.
     """
     found = versions(run.target)
-    run.report.emit("fact", name="versions", value=found.to_dict(), text=in_words(found))
+    run.report.emit("fact", name="versions", value=found.to_dict(), text=describe_versions(found))
     for step in run.experiment.faults:  # now, so that none is refused in the middle of the run
         step.rehearse(run.target)
     _report_failover(run)
     has_workload_on_cluster = run.experiment.workload and len(run.target.nodes) > 1
     if has_workload_on_cluster:
-        run.delayed_followers = follower_kinds.delayed(run.target)
+        run.delayed_followers = follower_kinds.delayed_followers(run.target)
 
 
 def _report_failover(run: RunParts) -> None:
@@ -203,7 +203,7 @@ def start_measuring(run: RunParts, reset: list[str]) -> None:
         run.journeys.wait_until_ready(run.end_if_stopped)  # checks would take some of the capacity
     run.observers.start(run.state, run.run_id, run.nodes.secrets())
     run.journeys.wait_until_ready(run.end_if_stopped)
-    if text := own_resets.note(run.directory):
+    if text := own_resets.describe_failed_passes(run.directory):
         run.report.emit("note", level="warn", text=text)
     run.nodes.start()
     for service in (run.target, *run.watched):

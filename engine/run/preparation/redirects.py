@@ -19,7 +19,7 @@ from engine.errors import EngineError
 from engine.experiment import Experiment, destinations
 from engine.faults.links import link_faults, request_faults, standing_calls, standing_redirect
 from engine.formats.json_object import Json
-from engine.formats.text import join, shown
+from engine.formats.text import display_word, join
 from engine.proxy.metering.meter import as_died
 from engine.run.preparation.run_long_undo import StandingRecords
 from engine.run.reporter import Reporter
@@ -54,19 +54,20 @@ class Redirects:
         self._over = threading.Event()
 
     def open(self, experiment: Experiment, target: Target, seconds: float) -> None:
-        """For every node that a fault may hit through a redirect; `seconds` is the planned duration of the run.
+        """Puts a link proxy in front of each node that a fault may hit through one, and starts to measure outgoing calls.
+        `seconds` is the planned duration of the run.
 
         Raises EngineError where outgoing calls can't be reached.
         """
         self._target = target
         wanted: list[tuple[Node, standing_redirect.StandingRedirect, str]] = []
         calls: list[tuple[str, tuple[Node, standing_calls.StandingCalls]]] = []
-        steps = destinations.bound(experiment).faults
+        steps = destinations.bind_services(experiment).faults
         for name, service in {step.service: step.service_in(target) for step in steps}.items():
             part = replace(experiment, faults=tuple(step for step in steps if step.service == name))
             _reset_unparsed(part, service)
-            wanted += [(node, fault, name) for node, fault in _wanted(part, service)]
-            calls += [(name, call) for call in _outgoing(part, service)]
+            wanted += [(node, fault, name) for node, fault in _needed_redirects(part, service)]
+            calls += [(name, call) for call in _calls_to_measure(part, service)]
         self._open_redirects(wanted, seconds)
         with ThreadPoolExecutor(undo.MAX_PARALLEL, "calls") as pool:
             work = [
@@ -75,7 +76,7 @@ class Redirects:
         records = [future.result() for future in work]
         self.reset += [Destination.read(record.params["to"]).name for record in records if record.text]
         self._followers = [
-            threading.Thread(target=self._follow, args=[record, node, name], daemon=True)
+            threading.Thread(target=self._forward_readings, args=[record, node, name], daemon=True)
             for record, (name, (node, _)) in zip(records, calls, strict=True)
         ]
         for follower in self._followers:
@@ -83,7 +84,7 @@ class Redirects:
         for text in dict.fromkeys(record.text for record in records if record.text):
             self._note("info", text)
 
-    def _follow(self, record: UndoRecord, node: Node, service: str) -> None:
+    def _forward_readings(self, record: UndoRecord, node: Node, service: str) -> None:
         """Passes on the readings of one node's calls, for the last time when the run is over."""
         destination, last = Destination.read(record.params["to"]), False
         to, ports = destination.name, sorted({split_address(each)[1] for each in destination.addresses})
@@ -101,16 +102,16 @@ class Redirects:
                     record.node_name, to, [{**each, "service": service, "ports": ports} for each in readings]
                 )
             if effect.ended:
-                record = self._stand_again(record, node, service)
+                record = self._measure_again(record, node, service)
             self._over.wait(READ_INTERVAL)
 
     @property
     def is_restoring(self) -> bool:
-        """Whether the calls of a restarted node are not measured again yet."""
+        """Returns whether the calls of a restarted node are not measured again yet."""
         return bool(self._restoring)
 
-    def _stand_again(self, ended: UndoRecord, node: Node, service: str) -> UndoRecord:
-        """An ephemeral container ends with the node's container, so the new container needs another one."""
+    def _measure_again(self, ended: UndoRecord, node: Node, service: str) -> UndoRecord:
+        """Sets up the measuring of a node's calls again, since an ephemeral container ends with the node's container."""
         self._restoring.add(ended.id)
         record, (fault, _, _) = ended, undo.parts(ended)
         while record is ended and not self._over.wait(READ_INTERVAL):
@@ -123,12 +124,12 @@ class Redirects:
 
     def refuse_encrypted(self, experiment: Experiment) -> None:
         """Raises Refused where a fault must read requests, and the calls so far have used TLS."""
-        for step in destinations.bound(experiment).faults:
+        for step in destinations.bind_services(experiment).faults:
             to = step.fault.destination
             if (
                 to
                 and to.name in self._encrypted
-                and isinstance(fault := step.addressed(), link_faults.LinkFault)
+                and isinstance(fault := step.fault_with_addresses(), link_faults.LinkFault)
             ):
                 fault.refuse_encrypted(step.service_in(self._target))
 
@@ -137,7 +138,7 @@ class Redirects:
     ) -> None:
         with ThreadPoolExecutor(undo.MAX_PARALLEL, "redirect") as pool:
             work = [
-                (node, name, pool.submit(self._open, node, fault, seconds, name))
+                (node, name, pool.submit(self._open_redirect, node, fault, seconds, name))
                 for node, fault, name in wanted
             ]
         standing = []
@@ -155,10 +156,10 @@ class Redirects:
                 "chaosboard resets them once before the baseline and once after the recovery.",
             )
 
-    def _open(
+    def _open_redirect(
         self, node: Node, fault: standing_redirect.StandingRedirect, seconds: float, service: str
     ) -> bool:
-        """Whether the redirect stands: a remote host may find that it needs none."""
+        """Sets up one node's redirect, and returns whether it stays: a remote host may find that it needs none."""
         record = self._stand(standing_redirect.NAME, node, fault, seconds, service)
         if undo.effect(record).holds is False:
             undo.heal(self._state, record.id)
@@ -169,7 +170,7 @@ class Redirects:
         self._report.emit("note", level=level, text=text)
 
     def close(self) -> None:
-        """Idempotent. What can't be removed keeps its record, and the warden tries again."""
+        """Removes all proxies. What can't be removed keeps its record for the warden. It can be called twice."""
         self._over.set()
         end = time.monotonic() + LAST_READ_TIMEOUT
         while self._followers:
@@ -178,7 +179,7 @@ class Redirects:
         with ThreadPoolExecutor(undo.MAX_PARALLEL, "redirect") as pool:
             for healed in pool.map(lambda record: undo.heal(self._state, record.id), self._records.take()):
                 if healed and healed.state != "clean":
-                    self._note("error", f"{shown(healed.state)}: {healed.record.line}: {healed.text}")
+                    self._note("error", f"{display_word(healed.state)}: {healed.record.line}: {healed.text}")
 
 
 def _reset_unparsed(experiment: Experiment, target: Target) -> None:
@@ -191,13 +192,15 @@ def _reset_unparsed(experiment: Experiment, target: Target) -> None:
                 cast("Any", driver).reset_unparsed(node)
 
 
-def _outgoing(experiment: Experiment, target: Target) -> list[tuple[Node, standing_calls.StandingCalls]]:
-    """One for each node and destination, with all that the faults will do to these calls."""
+def _calls_to_measure(
+    experiment: Experiment, target: Target
+) -> list[tuple[Node, standing_calls.StandingCalls]]:
+    """Returns an entry for each node and destination, with all that the faults will do to these calls."""
     hows: dict[tuple[str, str], Json] = {}  # by node and destination
     named: dict[str, str] = {}  # the destinations with their addresses
     for i, step in enumerate(experiment.faults):
         if (
-            isinstance(fault := step.addressed(), link_faults.LinkFault)
+            isinstance(fault := step.fault_with_addresses(), link_faults.LinkFault)
             and (to := fault.destination)
             and not fault.takes_over
         ):
@@ -210,7 +213,9 @@ def _outgoing(experiment: Experiment, target: Target) -> list[tuple[Node, standi
     ]
 
 
-def _wanted(experiment: Experiment, target: Target) -> list[tuple[Node, standing_redirect.StandingRedirect]]:
+def _needed_redirects(
+    experiment: Experiment, target: Target
+) -> list[tuple[Node, standing_redirect.StandingRedirect]]:
     wanted = []
     steps = [step for step in experiment.faults if (Redirect,) in ways_of(step.fault.required())]
     hit = [(step, {node.name for node in step.fault.candidates(target)}) for step in steps]

@@ -8,7 +8,7 @@ from engine.formats.text import count, join
 from engine.inspection.checks import NodeSeen
 from engine.run.child_processes import untested_checks
 from engine.run.live_figures.live_metrics import LiveMetrics
-from engine.run.summary import request
+from engine.run.summary import request_line
 from engine.target import Target
 
 
@@ -34,13 +34,13 @@ def entry_out_of_reach(service: Target, entry: NodeSeen) -> EngineError:
 def not_steady(
     reason: str, over: float, metrics: LiveMetrics, services: Sequence[Target], directory: Path
 ) -> EngineError:
-    """`reason` after the latest error in the last `over` seconds. `services` begin with the target."""
+    """Returns the error for services that are not steady: their latest error in the last `over` seconds, and then
+    `reason`. `services` begin with the target.
+    """
     states = {state.name: state for state in metrics.experiment.steady_state}
     probe, error = metrics.last_error(over)
     if error:
-        asked = (
-            f"{request(states[probe], services) or 'probe'} on {states[probe].service or services[0].name}"
-        )
+        asked = f"{request_line(states[probe], services) or 'probe'} on {states[probe].service or services[0].name}"
         reason = f"{asked} fails: {error.rstrip('.')}. {reason}"
     elif error := metrics.journeys.last_error(over):
         reason = f"{error} {reason}"

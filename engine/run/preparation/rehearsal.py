@@ -17,7 +17,7 @@ RESHAPING = ("Cluster", "Kubernetes", "Custom")
 
 
 def rehearse(injector: Injector, baseline: float, meanwhile: Callable[[], None]) -> None:
-    """Raises what an injection would raise now. The workload must be running, and the leaders noted."""
+    """Captures each fault once, and raises what its injection would. The workload must run, and the leaders be noted."""
     windows = sorted(injector.windows, key=lambda window: window.start)
     rehearsed = set()
     for window in windows:
@@ -32,7 +32,9 @@ def rehearse(injector: Injector, baseline: float, meanwhile: Callable[[], None])
 
 
 def _capture_by(end: float, piece: NodeFault, meanwhile: Callable[[], None]) -> None:
-    """Leaves out remote hosts, which capture only with an undo record, and links, which the run has opened."""
+    """Captures one node's fault, and retries until `end` if it is too early. It leaves out remote hosts, which capture
+    only with an undo record, and links, which the run has opened.
+    """
     _, driver = driver_for(piece.node, piece.fault.required())
     if piece.fault.destination or isinstance(driver, RemoteDriver | Network | Redirect):
         return

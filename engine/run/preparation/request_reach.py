@@ -16,11 +16,11 @@ from engine.journeys.health_requests import asks_only_for_health
 from engine.journeys.sending import User
 from engine.judge.recording import REQUESTS_WITHOUT_CALLS, Instrument
 from engine.run.preparation.parts import RunParts
-from engine.run.summary import request, states_of_users
+from engine.run.summary import request_line, states_of_users
 from engine.target import WORKER, Target
 
 
-def record(run: RunParts) -> None:
+def record_requests_without_calls(run: RunParts) -> None:
     if run.experiment.pace or run.experiment.exited:  # an assessment has traced the calls of its journeys
         return
     known = {service.name: service for service in (*run.other_services, run.target)}
@@ -44,7 +44,7 @@ def _services_hit(experiment: Experiment) -> Iterator[str]:
 def _requests_to_try(run: RunParts, service: Target) -> list[Instrument]:
     """Returns the requests that stand for users, or none if one of them counts as using the service anyway."""
     states = states_of_users(run.experiment, run.services)
-    of_users = [state for state in states if not asks_only_for_health(request(state, run.services))]
+    of_users = [state for state in states if not asks_only_for_health(request_line(state, run.services))]
     return of_users if all(_can_try(run.experiment, state, service) for state in of_users) else []
 
 

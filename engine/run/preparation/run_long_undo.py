@@ -27,7 +27,9 @@ class StandingRecords:
     def stand(
         self, kind: str, node: Node, fault: Fault, seconds: float, service: str, peers: tuple[Node, ...] = ()
     ) -> UndoRecord:
-        """`service` is empty for the run's target, and `seconds` is the planned duration of the run."""
+        """Injects a fault that stays for the whole run, and renews its lease. `service` is empty for the run's target,
+        and `seconds` is the planned duration of the run.
+        """
         if self._is_renewing.acquire(blocking=False):
             threading.Thread(target=self._renew, name="standing", daemon=True).start()
         step = STEP_IN + service if service else "redirect"
@@ -38,7 +40,7 @@ class StandingRecords:
         return undo.inject(self._state, record)
 
     def take(self) -> list[UndoRecord]:
-        """Returns the records once. Their leases are still renewed."""
+        """Returns the records that no earlier call has returned. Their leases are still renewed."""
         taken, self._taken = self._records[self._taken :], len(self._records)
         return taken
 

@@ -21,13 +21,17 @@ MAX_DUTIES = 20  # of one node
 
 @host_snapshot.taken()
 def record(directory: Path, experiment: Experiment, target: Target, watched: Sequence[Target]) -> None:
-    if rows := [*of_servers(target, watched), *of_entry(target), *of_workload(experiment, target)]:
+    if rows := [
+        *read_server_settings(target, watched),
+        *read_entry_settings(target),
+        *read_workload_settings(experiment, target),
+    ]:
         state.write(directory / FILE, [row.to_dict() for row in rows])
-    if held := list(of_duties(experiment, target, watched)):
+    if held := list(read_duties(experiment, target, watched)):
         state.write(directory / DUTIES_FILE, [each.to_dict() for each in held])
 
 
-def of_duties(experiment: Experiment, target: Target, watched: Sequence[Target]) -> Iterator[HeldDuty]:
+def read_duties(experiment: Experiment, target: Target, watched: Sequence[Target]) -> Iterator[HeldDuty]:
     """Yields what the nodes that a fault may hit are responsible for, so that a later run can hit the same role."""
     hit = {step.service for step in experiment.faults if not step.fault.destination}
     for name, service in ({"": target} | {service.name: service for service in watched}).items():
@@ -38,7 +42,7 @@ def of_duties(experiment: Experiment, target: Target, watched: Sequence[Target])
                 yield from (HeldDuty(name, node.name, word) for word in words[:MAX_DUTIES])
 
 
-def of_servers(target: Target, watched: Sequence[Target] = ()) -> Iterator[SettingValue]:
+def read_server_settings(target: Target, watched: Sequence[Target] = ()) -> Iterator[SettingValue]:
     services = {"": target} | {service.name: service for service in watched}
     for (service, name), values in sorted(node_settings.read(services, TIMEOUT).items()):
         for value in sorted(set(values.values())):
@@ -46,9 +50,9 @@ def of_servers(target: Target, watched: Sequence[Target] = ()) -> Iterator[Setti
             yield SettingValue(service, name, value, tuple(nodes))
 
 
-def of_entry(target: Target) -> Iterator[SettingValue]:
+def read_entry_settings(target: Target) -> Iterator[SettingValue]:
     """Yields what stands in front of a store with several nodes, if that runs on this host."""
-    if not kinds.of(target.checked_as).settings or len(target.nodes) < 2:
+    if not kinds.facts_of(target.checked_as).settings or len(target.nodes) < 2:
         return
     for address in [target.entry_node.address] if target.entry_node else target.connection.url_hosts[:1]:
         for name, value in balancers.settings_at(address).items():
@@ -56,11 +60,11 @@ def of_entry(target: Target) -> Iterator[SettingValue]:
                 yield SettingValue("", name, text, (ENTRY,))
 
 
-def of_workload(experiment: Experiment, target: Target) -> Iterator[SettingValue]:
+def read_workload_settings(experiment: Experiment, target: Target) -> Iterator[SettingValue]:
     """Yields the options that advice may propose to change, and the setup that they reveal."""
     if not experiment.workload:
         return
-    facts, (name, workload) = kinds.of(target.kind), experiment.workload
+    facts, (name, workload) = kinds.facts_of(target.kind), experiment.workload
     if setup := facts._setup_of(target.connection.requests | workload.client):
         yield SettingValue("", kinds.SETUP, setup)
     if not (safeguards := facts.safeguards):

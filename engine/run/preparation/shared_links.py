@@ -23,7 +23,7 @@ class SharedLinks:
         return self._folder / f"{name}.lock", self._folder / f"{name}.opened"
 
     def open(self, node: Node, driver: Driver) -> None:
-        """Raises EngineError as the driver does."""
+        """Opens the node's link unless it is open, and shares its lock. Raises EngineError as the driver does."""
         lock, by_run = self._files(node)
         if not state.is_locked(lock, shared=True):
             by_run.unlink(
@@ -36,7 +36,7 @@ class SharedLinks:
                 by_run.touch()
 
     def close(self) -> None:
-        """Idempotent."""
+        """Closes each link that a run has opened and no other run still uses. It can be called twice."""
         while self._used:
             node, driver, shared = self._used.pop()
             lock, by_run = self._files(node)

@@ -5,6 +5,6 @@ from urllib.parse import quote
 
 
 def file_name(service: str, environment: str) -> str:
-    """Services of one name in two environments get different files. A digest keeps the name short."""
+    """Returns a file name for the service that differs between environments. A digest keeps it short."""
     place = "" if environment == "default" else f"@{hashlib.sha256(environment.encode()).hexdigest()[:8]}"
     return quote(service, safe="") + place

@@ -9,8 +9,8 @@ from engine.experiment import Experiment
 from engine.target import Node, Target, kind_of
 
 
-def dropped(experiment: Experiment, target: Target) -> Target:
-    """The target without the addresses of nodes that run but don't answer, if the experiment accepts no answer at all."""
+def drop_invented_addresses(experiment: Experiment, target: Target) -> Target:
+    """Removes the addresses of nodes that run but don't answer, if the experiment accepts no answer at all."""
     own = [state for state in experiment.steady_state if not state.service]
     indifferent = all(
         state.kind == "tcp" and not state.tolerance.broken({"availability": 0.0}) for state in own
@@ -18,13 +18,13 @@ def dropped(experiment: Experiment, target: Target) -> Target:
     if target.kind != "tcp" or target.selector or not indifferent:
         return target
     nodes = tuple(
-        replace(node, address="") if seen.health is inspection.Health.DOWN and _runs(node) else node
+        replace(node, address="") if seen.health is inspection.Health.DOWN and _is_running(node) else node
         for node, seen in zip(target.nodes, inspection.check(target).nodes, strict=True)
     )
     return replace(target, nodes=nodes, kind=kind_of(nodes, target.kind))
 
 
-def _runs(node: Node) -> bool:
+def _is_running(node: Node) -> bool:
     with suppress(EngineError):
         driver = None if node.upstream else drivers.control(node)
         return driver is not None and not driver.why_not_running(node)

@@ -39,8 +39,7 @@ async def _node_version(probe: Probe, node: Node) -> str:
         await session.close()
 
 
-def in_words(known: Versions) -> str:
-    """The result of `versions` in one line."""
+def describe_versions(known: Versions) -> str:
     own = f"chaosboard {known.chaosboard}, Python {known.python}, {known.kernel}"
     of_nodes = ", ".join(sorted(set(known.target.values())))
     return f"{of_nodes}; {own}" if of_nodes else own

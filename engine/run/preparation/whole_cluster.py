@@ -34,6 +34,7 @@ class Roles(NamedTuple):
 
     @classmethod
     def of(cls, answers: Sequence[checks.Answer]) -> "Roles":
+        """Counts the roles in the nodes' answers."""
         views = [answer.view for answer in answers if answer.view]
         leaders = sum(view.leader == view.me for view in views)
         followers = sum(view.leader != view.me and _is_attached(view) for view in views)
@@ -41,13 +42,13 @@ class Roles(NamedTuple):
         return cls(sum(answer.health is Health.UP for answer in answers), leaders, followers, behind)
 
     def match(self, before: "Roles") -> bool:
-        """A cluster with shards may have another number of leaders after a failover."""
+        """Returns whether the cluster is as whole as `before`. With shards, the number of leaders may differ."""
         has_leader = self.leaders == 1 or before.leaders != 1
         are_attached = self.followers >= before.followers and self.behind <= before.behind
         return self.up >= before.up and has_leader and are_attached
 
     def describe_change(self, before: "Roles") -> str:
-        """Follows the word "has". Between two runs, a broker has no test queue, and so no roles to compare."""
+        """Describes the change, to follow the word "has". Between runs a broker has no test queue, and so no roles."""
         if before.leaders or before.followers:
             return f"{self}, but had {before}"
         return f"{count(self.behind, 'node')} behind, but had {before.behind or 'none'}"
@@ -66,7 +67,9 @@ class WholeCluster:
         self._nodes: list[str] = []
 
     def wait(self, store: Target, end_if_stopped: Callable[[], None]) -> None:
-        """Raises EngineError if the roles don't return. The caller reports nodes that still don't answer."""
+        """Waits until the cluster has its roles from before the last fault. Raises EngineError if they don't return. The
+        caller reports nodes that still don't answer.
+        """
         if not (self._experiment.exited and self._experiment.workload):
             return
         self._name = f"{file_name(store.name, store.environment)}.json"
@@ -92,7 +95,7 @@ class WholeCluster:
             raise EngineError(problem, remedy_for_detached(store, answers))
 
     def remember(self, *, has_recovered: bool) -> None:
-        """A run that did not recover has already waited for as long as a recovery may take."""
+        """Saves the roles for the next run. That run waits for them unless this one has already waited in vain."""
         if self._before and self._experiment.faults:
             wait = self._experiment.recovery.timeout if has_recovered else 0.0
             last = {"nodes": self._nodes, "roles": list(self._before), "at": time.time(), "wait": wait}

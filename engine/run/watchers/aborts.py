@@ -6,7 +6,7 @@ from engine.run.live_figures.live_metrics import LiveMetrics
 
 
 def why_abort(metrics: LiveMetrics, lasted: float) -> str:
-    """The first condition that holds, in words; "" for none. The faults began `lasted` seconds ago."""
+    """Returns the first abort condition that holds in words, or "". The faults began `lasted` seconds ago."""
     experiment = metrics.experiment
     names = [state.name for state in experiment.steady_state]
     of_journeys = [journey.name for journey in experiment.journeys]

@@ -41,7 +41,7 @@ class AlertWatch:
         permit: Callable[[Labels], bool] | None,
     ) -> None:
         self._expect, self._report, self._permit = expect, report, permit
-        subjects = [Subject.of(service.to_dict()) for service in services]
+        subjects = [Subject.from_service(service.to_dict()) for service in services]
         self._scope = Scope(subjects, dict(expect.alert_labels or ()), bool(expect.no_alerts))
         self._tracker: Tracker | None = None
         self._poller: alertmanager.Poller | None = None
@@ -56,7 +56,7 @@ class AlertWatch:
         self._is_delivered = self._has_unrelated = False
 
     def start(self, *, has_webhook: bool) -> None:
-        """Raises Refused without a source."""
+        """Starts to poll Alertmanager, if it is set. Raises Refused if the run needs alerts and has no source."""
         if not self._expect.is_about_alerts:
             return
         if alertmanager.is_set():
@@ -82,6 +82,7 @@ class AlertWatch:
             self._take(self._poller.answers.get())
 
     def _take(self, answer: alertmanager.Answer, *, is_first: bool = False) -> None:
+        """Records what has changed by one answer of Alertmanager: new, muted, resolved and delivered alerts."""
         if answer.error:
             self._error = answer.error
             return
@@ -94,15 +95,17 @@ class AlertWatch:
         ended = answer.at if follows_gap else (self._heard + answer.at) / 2
         for key in self._open.keys() - listed.keys():
             self._follow_delivery(key)
-            self._change({**self._open[key], "state": RESOLVED}, ended)
+            self._note_state_change({**self._open[key], "state": RESOLVED}, ended)
         for alert in listed.values():
             starts = alert["starts"] or answer.at
             is_prompt = key_of(alert) not in self._open and starts > self._heard - MAX_DELIVERY
-            self._change(alert, min(starts, answer.at) if is_prompt else answer.at, is_old=is_first)
+            self._note_state_change(
+                alert, min(starts, answer.at) if is_prompt else answer.at, is_old=is_first
+            )
             if alert["state"] == FIRING:
                 self._follow_delivery(key_of(alert))
             else:  # it may have been muted while it waited to be sent
-                self._deliver(
+                self._note_delivery(
                     key_of(alert),
                     delivery.Delivery(
                         delivery.MUTED, answer.at, detail=f"The alert was {alert['state']} after it fired."
@@ -118,18 +121,18 @@ class AlertWatch:
         self._heard = message.arrived
         self._has_unrelated |= message.has_unrelated
         if message.is_truncated:
-            self._truncated = self._at(message.arrived)
+            self._truncated = self._to_run_seconds(message.arrived)
         for alert in message.alerts:
             starts = min(alert["starts"] or message.arrived, message.arrived)
             if alert["state"] == FIRING:
-                self._change(alert, starts, is_old=starts < self._began)
-                self._deliver(
+                self._note_state_change(alert, starts, is_old=starts < self._began)
+                self._note_delivery(
                     key_of(alert), delivery.Delivery(delivery.WEBHOOK, message.arrived, detail=ONLY_WEBHOOK)
                 )
             else:
-                self._change(alert, min(alert["ends"] or message.arrived, message.arrived))
+                self._note_state_change(alert, min(alert["ends"] or message.arrived, message.arrived))
 
-    def _change(self, alert: Sighting, at: float, *, is_old: bool = False) -> None:
+    def _note_state_change(self, alert: Sighting, at: float, *, is_old: bool = False) -> None:
         """Writes a note where a known alert has ended or is no longer muted, and where a new one concerns the run."""
         key, labels, state = key_of(alert), alert["labels"], alert["state"]
         if key in self._ignored:
@@ -142,7 +145,7 @@ class AlertWatch:
                 return
         elif state == RESOLVED:
             return
-        elif not self._admits(labels, is_expected=is_expected, is_old=is_old):
+        elif not self._admit_alert(labels, is_expected=is_expected, is_old=is_old):
             self._ignored.add(key)
             return
         self._open[key] = alert
@@ -155,14 +158,16 @@ class AlertWatch:
         words = {FIRING: "was already firing" if is_old else "fired", RESOLVED: "resolved"}.get(state)
         self._report.log.add(
             "note",
-            0.0 if is_old else self._at(at),
+            0.0 if is_old else self._to_run_seconds(at),
             level="info" if state == RESOLVED else "warn",
             text=f"Alert {name} {words or f'fired, but is {state}'}",
             alerting={"name": name, "labels": labels, "state": state, "expected": is_expected},
         )
 
-    def _admits(self, labels: Labels, *, is_expected: bool, is_old: bool) -> bool:
-        """Alerts with other labels explain a miss. Earlier alerts count only if their labels and service match."""
+    def _admit_alert(self, labels: Labels, *, is_expected: bool, is_old: bool) -> bool:
+        """Returns whether to record a new alert, and counts it. One with other labels may explain a miss, but an earlier
+        one counts only if its labels and its service match.
+        """
         is_related = self._scope.is_related(labels)
         if (is_old and not (is_expected and is_related)) or (self._permit and not self._permit(labels)):
             return False
@@ -182,9 +187,9 @@ class AlertWatch:
             if not (
                 is_over and self._deliveries[key] == delivery.MUTED
             ):  # keeps the reason why it was not sent
-                self._deliver(key, outcome)
+                self._note_delivery(key, outcome)
 
-    def _deliver(self, key: str, outcome: delivery.Delivery) -> None:
+    def _note_delivery(self, key: str, outcome: delivery.Delivery) -> None:
         """Writes a note if the state of an expected alert's delivery has changed."""
         if self._deliveries.get(key) in (None, outcome.state):
             return
@@ -194,7 +199,7 @@ class AlertWatch:
             self._is_delivered = True
         self._report.log.add(
             "note",
-            self._at(outcome.at),
+            self._to_run_seconds(outcome.at),
             level="info",
             text=f"Alert {_name(labels)} {delivery.WORDS[outcome.state]}",
             delivery={
@@ -202,12 +207,12 @@ class AlertWatch:
                 "state": outcome.state,
                 "receivers": list(outcome.receivers),
                 "detail": outcome.detail,
-                "earliest": outcome.earliest and self._at(outcome.earliest),
+                "earliest": outcome.earliest and self._to_run_seconds(outcome.earliest),
             },
         )
 
     def is_awaited(self, since_injection: float) -> bool:
-        """Whether the expected alert may still be sent in time, or has yet to resolve."""
+        """Returns whether the expected alert may still be sent in time, or has yet to resolve."""
         if (within := self._expect.alert_within) is None:
             return False
         if not self._is_delivered:
@@ -217,7 +222,7 @@ class AlertWatch:
         )
 
     def close(self) -> None:
-        """Writes down when the source worked."""
+        """Stops polling, and records when the source of the alerts worked."""
         if self._poller:
             self._poller.closed.set()
         if not self._expect.is_about_alerts or self._report.started is None:
@@ -234,8 +239,8 @@ class AlertWatch:
                 self._gaps.append((self._heard, time.time()))
         value = {
             "source": "api" if self._poller else "webhook",
-            "heard": self._at(self._heard),
-            "gaps": [[self._at(start), self._at(end)] for start, end in self._gaps],
+            "heard": self._to_run_seconds(self._heard),
+            "gaps": [[self._to_run_seconds(start), self._to_run_seconds(end)] for start, end in self._gaps],
             "error": self._error,
             "truncated": self._truncated,
             "has_unrelated": self._has_unrelated,
@@ -243,7 +248,7 @@ class AlertWatch:
         text = "asked Alertmanager for alerts" if self._poller else "took alerts from the webhook"
         self._report.emit("fact", name="alerts", value=value, text=text)
 
-    def _at(self, epoch: float) -> float:
+    def _to_run_seconds(self, epoch: float) -> float:
         return round(max(self._report.at() - max(time.time() - epoch, 0.0), 0.0), 6)
 
 

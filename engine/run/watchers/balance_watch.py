@@ -34,7 +34,7 @@ class BalanceWatch:
 
     async def _ask(self, service: str, connection: Connection) -> None:
         try:
-            answers = await _statistics(connection)
+            answers = await _read_statistics(connection)
         except WireError:
             return  # the balancer may have the fault: its next answer tells all
         line = {"time": now_ns(), "service": service, "answers": answers}
@@ -45,15 +45,15 @@ class BalanceWatch:
 
 
 def why_not_readable(connection: Connection) -> str:
-    """Why the statistics of a balancer can't be read now; "" where they can."""
+    """Returns why the statistics of a balancer can't be read now, or "" if they can."""
     try:
-        asyncio.run(_statistics(connection))
+        asyncio.run(_read_statistics(connection))
     except WireError as error:
         return str(error)
     return ""
 
 
-async def _statistics(connection: Connection) -> dict[str, int]:
+async def _read_statistics(connection: Connection) -> dict[str, int]:
     try:
         tls = replace(connection, tls=connection.statistics.startswith("https:")).context()
         async with asyncio.timeout(TIMEOUT):

@@ -78,11 +78,11 @@ class CollectorThread(threading.Thread):
             pause, self._extra_time = 0.0, collector._extra_time
             end = self._closed if collector._follows_backlog else self._ended
             while not end.wait(pause):
-                spent = self._call(collector.poll)
+                spent = self._call_for_each_node(collector.poll)
                 self._append("")  # an empty recording says that all nodes were polled
                 spent = 0.0 if collector.paces_itself else spent
                 pause = max(collector.interval, min(spent / MAX_LOAD, MAX_INTERVAL) - spent)
-            self._call(collector.finish)
+            self._call_for_each_node(collector.finish)
         except (Exception, SystemExit) as error:
             self._error = shorten(f"{type(error).__name__}: {error}", MAX_ERROR)
             self._discard()
@@ -98,7 +98,7 @@ class CollectorThread(threading.Thread):
             return f"The collector {self.name} failed{where}: {self._error}"
         return f"The collector {self.name} did not finish{where}" if self.is_alive() else ""
 
-    def _call(self, method: Callable[[WatchedNode], None]) -> float:
+    def _call_for_each_node(self, method: Callable[[WatchedNode], None]) -> float:
         """Calls the method for each node; returns the seconds that this took."""
         began = time.monotonic()
         for service in self._services:
@@ -127,7 +127,7 @@ class CollectorThread(threading.Thread):
                 self._discard()
 
     def _discard(self) -> None:
-        """Half a recording would read as if nothing had happened in the other half."""
+        """Deletes the recording, since half of one would read as if nothing had happened in the other half."""
         file, self._file = self._file, None
         if file:
             with suppress(OSError):

@@ -27,7 +27,7 @@ class LeftDown:
         self._exited_at: dict[tuple[str, str], int] = {}  # monotonic ns
 
     def find_supervisors(self) -> None:
-        """To be called while the nodes run."""
+        """Notes the nodes that nothing would start again after an exit. Call it while the nodes run."""
         if self._experiment.exited and self._experiment.faults:
             nodes = ((service.name, node) for service in self._services for node in service.nodes)
             self._unsupervised = {(name, node.name) for name, node in nodes if restarters.why_left_down(node)}
@@ -39,7 +39,7 @@ class LeftDown:
             self._exited_at[turn.service, turn.node] = turn.at
 
     def services(self) -> list[str]:
-        """Leaves out a service whose nodes a fault has ended: its new process may not listen yet."""
+        """Returns the services that crashed and stay down. One that a fault has ended is left out: it may be starting."""
         ended = {
             window.step.service or self._services[0].name
             for window in self._windows()
@@ -49,7 +49,7 @@ class LeftDown:
         return [name for name in dict.fromkeys(overdue) if name not in ended]
 
     def breaks_journeys(self) -> bool:
-        """Whether such a service explains failing passes. If not, another one may still need its time to recover."""
+        """Returns whether a service that stays down explains failing passes. If not, another may still recover."""
         entries = {journey.service for journey in self._experiment.journeys} or {self._services[0].name}
         optional = {name for service in self._services for name in service.optional}
         return any(

@@ -9,7 +9,7 @@ class DeadlineNotes:
         self._noted: set[tuple[str, str]] = set()
 
     def suspect(self, caller: str, dependency: str) -> None:
-        """It is no finding yet: a client may still cancel the call by a timer of its own."""
+        """Notes once that a gRPC caller has no deadline. That is no finding yet: it may cancel by its own timer."""
         if (caller, dependency) not in self._noted:
             self._noted.add((caller, dependency))
             text = (

@@ -20,7 +20,7 @@ class Arrivals:
         self.asked_at: dict[int, int] = {}  # when a reading of single passes last lacked each of them
 
     def note(self, found: Numbers, began: int, ended: int, asked: Collection[int] | None = None) -> None:
-        """Takes a reading of all passes, or only of those that it has `asked` for."""
+        """Records the test IDs that a reading found first. It covered all passes, or only those `asked` for."""
         numbers = np.setdiff1d(found, self._rows["number"])
         new = np.zeros(len(numbers), recorded.ARRIVAL)
         new["number"], new["listed_at"] = numbers, ended

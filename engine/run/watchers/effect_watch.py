@@ -189,7 +189,7 @@ class EffectWatch:
                     arriving_until = now_ns() + int((STILL_ARRIVING if effect.within else WITHIN) * NS)
                 agrees = previous is not None and np.array_equal(found, previous)
                 if agrees or late == LATE_READINGS:
-                    self._keep(found, in_time=bool(late))
+                    self._save_reading(found, in_time=bool(late))
                     self.state["read_at"] = began
                     if late and began < arriving_until and (effect.within or began >= latest):
                         self._note_backlog()
@@ -237,25 +237,25 @@ class EffectWatch:
             if np.array_equal(found, self._kept):
                 return True
             if np.array_equal(found, await self._read()):
-                self._keep(found, in_time=self.state.get("in_time", False))
+                self._save_reading(found, in_time=self.state.get("in_time", False))
                 return True
         return False
 
     def _note_backlog(self) -> None:
-        """A `within` of the effect's own is a promise, which late marks break."""
+        """Notes that test IDs were still arriving. They stay undecided, unless the effect has its own `within`."""
         self.state["arriving"] = True
         if self._effect.within is None:
             why = f"test IDs were still arriving after {text.limit(MAX_DRAINING, 'duration')}; lower the rate"
             self.state |= {"in_time": False, "error": why}
 
     def may_be_capped(self, acknowledged: Numbers) -> bool:
-        """Whether it lists marks, but no longer the first one."""
+        """Returns whether the effect lists marks but no longer the first one, as a capped list would."""
         if not (self._effect.may_be_lost or self.state.get("in_time")) or not len(self._kept):
             return False
         return bool(len(acknowledged)) and acknowledged[0] not in self._kept
 
     async def rule_out_cap(self, number: int) -> None:
-        """If one more pass pushes an earlier one out of the list, the missing marks are not known to be lost."""
+        """Checks whether one more pass pushes an earlier one out of the list. If so, no mark counts as lost."""
         end = now_ns() + int(min(self._effect.patience, WITHIN) * NS)
         while True:
             began = now_ns()
@@ -270,7 +270,7 @@ class EffectWatch:
                 return
             await _pause_after(began)
 
-    def _keep(self, found: Numbers, *, in_time: bool) -> None:
+    def _save_reading(self, found: Numbers, *, in_time: bool) -> None:
         self._kept = found
         self.state |= {"page": self._reader.page, "has_more": self._reader.has_more}
         try:

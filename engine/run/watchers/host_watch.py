@@ -37,7 +37,7 @@ class HostWatch(threading.Thread):
 
     @property
     def overload(self) -> str:
-        """The latest evidence, if this host was overloaded for most of the last periods."""
+        """Returns the latest evidence if this host was overloaded for most of the last periods, or else ""."""
         recent = list(self._recent)
         found = [overload for overload in recent if overload]
         return found[-1].text if 2 * len(found) > len(recent) else ""
@@ -62,13 +62,13 @@ class HostWatch(threading.Thread):
                     file.write(f"{line}\n")
 
     def _is_by_others(self) -> bool:
-        """Whether most runnable threads belong to no service of the run. A fault may make these busy."""
+        """Returns whether most runnable threads are outside the run's services, which a fault may make busy."""
         if time.monotonic() > self._pids_expire and not self._closed.is_set():
             self._pids, self._pids_expire = self._find_pids(), time.monotonic() + PIDS_MAX_AGE
         return bool(self._pids) and 2 * runnable_in(self._pids) < runnable()
 
     def _find_pids(self) -> list[int]:
-        """Empty if the processes of a running node are unknown, since any process may then be one of them."""
+        """Returns the pids of all nodes, or none if a running node's are unknown, since any process may be one."""
         pids: list[int] = []
         for node in self._nodes:
             with suppress(EngineError, psutil.Error):  # it is down

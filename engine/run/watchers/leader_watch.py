@@ -30,7 +30,7 @@ class LeaderWatch:
         self._probe = probe
         self._options: Mapping[str, str] = {}
         self._is_paused = False
-        self._sessions = [_leads(probe, session) for session in map(probe.session, target.nodes)]
+        self._sessions = [_require_leads(probe, session) for session in map(probe.session, target.nodes)]
         self._brakes = [Brake(TIMEOUT) for _ in self._names]
         self._tasks: list[asyncio.Task[None] | None] = [None] * len(self._names)
         self._late: dict[int, asyncio.Task[View | None]] = {}  # by node: see `_view_in_time`
@@ -39,7 +39,7 @@ class LeaderWatch:
         # the last written (leader, reachable, term) of each node
         self._written: list[tuple[str | None, bool, int | None] | None] = [None] * len(self._names)
         self._confirmed = [0] * len(self._names)  # when each node was last asked and gave the written view
-        self._node_of = _names_of(target)
+        self._node_of = _node_names_by_address(target)
         self._file = path.open("ab", buffering=0)
         self._lag_file = path.with_name("lags.jsonl").open("ab", buffering=0)
         self._lag_written_at = [0] * len(self._names)  # monotonic ns
@@ -51,7 +51,7 @@ class LeaderWatch:
         self._is_paused = True
 
     def ease(self) -> None:
-        """After a fault has begun or ended: asks silent nodes at the full rate again, and sets followers new goals."""
+        """Asks silent nodes at the full rate again, and sets followers new goals. Call it when a fault changes."""
         self._catch_up.renew_goals()
         for brake in self._brakes:
             brake.ease()
@@ -69,8 +69,8 @@ class LeaderWatch:
                 task.cancel()
             self._brakes[i].close()
             self._brakes[i] = Brake(TIMEOUT)
-            self._sessions[i] = _leads(self._probe, self._probe.session(target.nodes[i]))
-        self._node_of = _names_of(target)
+            self._sessions[i] = _require_leads(self._probe, self._probe.session(target.nodes[i]))
+        self._node_of = _node_names_by_address(target)
 
     def tick(self, scheduled: int) -> None:
         if self._is_paused:
@@ -87,7 +87,7 @@ class LeaderWatch:
             return None
 
     async def _view_in_time(self, i: int) -> View | None:
-        """None where the node does not answer in time.
+        """Returns the node's view of the leader, or None if it does not answer in time.
 
         The first question that times out stays open, and so does its connection: a node that was paused answers there at
         once, while new connections queue for seconds. That answer may be old, so it only ends the wait for a newer one.
@@ -132,7 +132,7 @@ class LeaderWatch:
         return answer[1] if answer else None
 
     def _write_lag(self, i: int, at: int, view: View, position: int) -> None:
-        """Compares with the leader's last known position; since then it may have written more."""
+        """Writes how far a follower is behind its leader's last known position. The leader may have written more."""
         if view.leader == view.me:
             self._log_ends[view.log] = position
         elif self._log_ends.get(view.log) and at - self._lag_written_at[i] >= LAG_INTERVAL_NS:
@@ -169,7 +169,7 @@ class LeaderWatch:
                 self._write_all()
 
     def _leader_in(self, view: View) -> str | None:
-        """A replica that can't name its leader counts for the only leader of the latest term."""
+        """Returns the leader that a view names. A replica that can't name one counts for the latest term's only leader."""
         named = self._node_of.get(view.leader) if view.leader else None
         if named or not view.follows:
             return named
@@ -185,21 +185,22 @@ class LeaderWatch:
 
 
 def with_options(service: Target, options: Mapping[str, str]) -> Target:
-    """The service with these options added to its connection."""
+    """Returns the service with these options added to its connection."""
     if not options:
         return service
     connection = replace(service.connection, options={**service.connection.options, **options})
     return replace(service, connection=connection)
 
 
-def _names_of(target: Target) -> dict[str, str]:
-    """What a view may call a node -> the node's name."""
+def _node_names_by_address(target: Target) -> dict[str, str]:
+    """Maps each address by which a view may call a node to that node's name."""
     from engine.drivers import addresses  # most probers watch no leader, and start without the drivers
 
     return {address: node.name for node in target.nodes for address in addresses(node)}
 
 
-def _leads(probe: Probe, session: object) -> Leads:
+def _require_leads(probe: Probe, session: object) -> Leads:
+    """Returns the session if it can ask for the leader. Raises EngineError if not."""
     if not isinstance(session, Leads):
         raise EngineError(
             f"{type(probe).__name__} can't find the leader. Choose a type that can, such as etcd."

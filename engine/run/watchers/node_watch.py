@@ -49,7 +49,7 @@ class NodeWatch:
         self._others, self._permit_reading = others, permit_reading
         self._directory, self._faults = directory, faults
         known = frozenset(
-            known_secrets.revealed([*documents, *(service.to_dict() for service in self._services)])
+            known_secrets.reveal_secrets([*documents, *(service.to_dict() for service in self._services)])
         )
         self._secrets = {
             (s.name, node.name): known_secrets.NodeSecrets(known, obtained)
@@ -63,7 +63,7 @@ class NodeWatch:
         self.unwanted: dict[str, set[str]] = {}  # by service, the nodes that were scaled away
         self._scaled: SimpleQueue[tuple[str, str, bool]] = SimpleQueue()
         self._ended, self._closed = threading.Event(), threading.Event()
-        self._thread = threading.Thread(target=self._watch, name="nodes", daemon=True)
+        self._thread = threading.Thread(target=self._follow_nodes, name="nodes", daemon=True)
 
     def read_secrets(self) -> None:
         """Reads one environment of each web service before its first answer. The collectors read the others."""
@@ -72,7 +72,7 @@ class NodeWatch:
                 self._secrets[service.name, node.name].read(node)
 
     def secrets(self) -> set[str]:
-        """The credentials of the run, and the secrets of all environments read so far."""
+        """Returns the credentials of the run, and the secrets of all environments read so far."""
         return {secret for of_node in self._secrets.values() for secret in of_node.known}
 
     def start(self) -> None:
@@ -97,21 +97,21 @@ class NodeWatch:
 
     @property
     def lives(self) -> dict[tuple[str, str], str]:
-        """The last known life by service and node."""
+        """The last known life of each node, by service and node. A restart begins a new life."""
         nodes = self._collectors["exits"].watched if self._collectors else {}
         return {key: watched.memory["life"] for key, watched in nodes.items() if "life" in watched.memory}
 
-    def moved(self) -> list[tuple[Target, list[str]]]:
-        """The services whose nodes have moved since the last call, each with what happened in words."""
-        return _taken(self._moved)
+    def take_moves(self) -> list[tuple[Target, list[str]]]:
+        """Returns the services whose nodes have moved since the last call, each with the moves in words."""
+        return _drain_queue(self._moved)
 
-    def turns(self) -> list[Turn]:
-        """The collectors' notes since the last call, such as that a node has ended."""
-        return _taken(self._turns)
+    def take_notes(self) -> list[Turn]:
+        """Returns the collectors' notes since the last call, such as that a node has ended."""
+        return _drain_queue(self._turns)
 
-    def scaled(self) -> list[tuple[str, str, bool]]:
-        """Service, node and whether it is wanted, of those that were scaled away or back since the last call."""
-        return _taken(self._scaled)
+    def take_scalings(self) -> list[tuple[str, str, bool]]:
+        """Returns (service, node, is wanted) for each node scaled away or back since the last call."""
+        return _drain_queue(self._scaled)
 
     def stop_watching(self) -> None:
         """Ends all but the collectors that follow a backlog."""
@@ -126,7 +126,7 @@ class NodeWatch:
         deadline = time.monotonic() + FINISH_TIMEOUT
         return [problem for thread in self._collectors.values() if (problem := thread.problem(deadline))]
 
-    def _watch(self) -> None:
+    def _follow_nodes(self) -> None:
         pause = INTERVAL
         while not self._ended.wait(pause):
             looked = time.monotonic()
@@ -135,15 +135,15 @@ class NodeWatch:
                     with suppress(EngineError):  # they count as unmoved while nobody can say where they are
                         now = drivers.follow(before)
                         self._services[i] = now
-                        if texts := moves(before, now):
+                        if texts := describe_moves(before, now):
                             self._moved.put((now, texts))
-                        self._look_at_size(now)
+                        self._note_scaling(now)
             absent = any(node.absent for service in self._services for node in service.nodes)
             pause = (
                 min(max(ABSENT_INTERVAL, 2 * (time.monotonic() - looked)), INTERVAL) if absent else INTERVAL
             )
 
-    def _look_at_size(self, service: Target) -> None:
+    def _note_scaling(self, service: Target) -> None:
         selector = drivers.selector_of(service)
         now = selector.unwanted(service.nodes) if selector else set()
         for name in sorted(now ^ self.unwanted.get(service.name, set())):
@@ -151,7 +151,7 @@ class NodeWatch:
         self.unwanted[service.name] = now
 
 
-def _taken(queue: "SimpleQueue[T]") -> list[T]:
+def _drain_queue(queue: "SimpleQueue[T]") -> list[T]:
     items = []
     with suppress(Empty):
         while True:
@@ -159,13 +159,13 @@ def _taken(queue: "SimpleQueue[T]") -> list[T]:
     return items
 
 
-def moves(before: Target, now: Target) -> list[str]:
-    """How the addresses of the same nodes differ: `cache-1: address changed from … to …`."""
+def describe_moves(before: Target, now: Target) -> list[str]:
+    """Returns a text for each node whose address differs, such as `cache-1: address is now …`."""
     pairs = zip(before.nodes, now.nodes, strict=True)
-    return [_move(old, new) for old, new in pairs if old.key != new.key]
+    return [_describe_move(old, new) for old, new in pairs if old.key != new.key]
 
 
-def _move(old: Node, new: Node) -> str:
+def _describe_move(old: Node, new: Node) -> str:
     if new.portless:
         return f"{new.name}: replaced"
     if new.absent:

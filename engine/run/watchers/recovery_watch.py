@@ -14,7 +14,9 @@ def is_as_before(run: RunParts, over: float, since: int) -> bool:
     hit = run.injector.nodes_hit - run.nodes.unwanted.get(run.target.name, set())
     if run.injector.keeps_exiting or not run.metrics.has_measured(over, since):
         return False
-    if run.metrics.unsteady(over) or run.metrics.unwell(hit & run.healthy_before_faults, over):
+    if run.metrics.steady_state_problems(over) or run.metrics.unhealthy_nodes(
+        hit & run.healthy_before_faults, over
+    ):
         return False
     if run.metrics.failing(
         hit & run.healthy_before_faults
@@ -41,7 +43,7 @@ def is_hopeless(run: RunParts, over: float, since: int) -> bool:
     """Returns whether waiting is useless: a crashed node stays down, and no other service may still be recovering."""
     if not run.left_down.services() or not run.metrics.has_measured(over, since):
         return False
-    return run.left_down.breaks_journeys() or not run.metrics.journeys.unsteady(over)
+    return run.left_down.breaks_journeys() or not run.metrics.journeys.steady_state_problems(over)
 
 
 def must_drain_backlog(run: RunParts, steady_since: int) -> bool:

@@ -33,18 +33,19 @@ class Comeback(threading.Thread):
         self._closed = threading.Event()
 
     @staticmethod
-    def suits(window: FaultWindow) -> bool:
+    def is_needed_after(window: FaultWindow) -> bool:
         starts_node = FaultTrait.STARTS_NODE in window.step.fault.traits
         return starts_node and any(r.driver in exited_nodes.DRIVERS for r in window.records)
 
     def is_up_for(self, seconds: float) -> bool:
-        """Whether the next fault may begin. Nodes that came up late get these `seconds` to work first."""
+        """Returns whether the next fault may begin. Nodes that came up late first get `seconds` to work."""
         if self._up_since is None:
             return not self.ended and (not self.is_alive() or time.monotonic() > self._deadline)
         return time.monotonic() >= self._up_since + seconds
 
     @property
     def is_proven(self) -> bool:
+        """Whether no node has ended, and all were watched for long enough to trust that."""
         return (not self.is_alive() or self._polled >= self._began + self._proof) and not self.ended
 
     @property
@@ -77,6 +78,6 @@ class Comeback(threading.Thread):
 
 
 def _has_ended(record: UndoRecord) -> bool:
-    """False for a process that is still starting, and can't be found by its port or command line yet."""
+    """Returns whether the node has exited. A process that is still starting, and can't be found yet, has not."""
     _, driver, node = undo.parts(record)
     return driver.running(node, record.captured).gone is False

@@ -22,12 +22,12 @@ class SocketWatch:
         ).start()
 
     def stop(self) -> str:
-        """Returns why the fault has reached no caller, or ""."""
+        """Stops the watch. Returns why the fault has reached no caller, or ""."""
         self._stopped.set()
         return self._why_not_tested
 
     def _watch(self, fault: Fault, service: Target, others: Sequence[Target]) -> None:
-        links = unseen = socket_calls.links(fault, service, others)
+        links = unseen = socket_calls.affected_links(fault, service, others)
         if not links or not all(link.may_use_socket for link in links):
             return
         while not self._stopped.wait(INTERVAL):

@@ -62,7 +62,9 @@ class UntilWatch:
         self._former = self._leaders() if hits_all else set(window.nodes)  # these count as no new leader
 
     def holds(self) -> bool:
-        """A fault without a measured effect goes on for QUIET, since ending it would leave the run inconclusive."""
+        """Returns whether the fault may end. One without a measured effect goes on for QUIET, or the run would be
+        inconclusive.
+        """
         until, now = self._window.step.until, now_ns()
         if until is None or now - self._looked_at < (
             LOOP_LOOK_INTERVAL if self._is_looping else LOOK_INTERVAL
@@ -75,7 +77,9 @@ class UntilWatch:
         if self._fails_over and not self._has_failed_over():
             return False
         if self._window.hit_nothing and self._can_hit_no_more():
-            return self._fewest(self._ended_passes()) > 0  # unlike a lookup, no connection can be hit later
+            return (
+                self._min_pass_count(self._ended_passes()) > 0
+            )  # unlike a lookup, no connection can be hit later
         if until.calls or until.at_most:
             has_enough = self._has_hit(until.calls, before)
             if self._first_hit is None:
@@ -90,7 +94,7 @@ class UntilWatch:
         if lasted < until.seconds and (not self._is_looping or self._is_suspicious(passes)):
             return False
         return (
-            (not until.passes or self._fewest(passes) >= until.passes)
+            (not until.passes or self._min_pass_count(passes) >= until.passes)
             and (
                 not until.timeouts
                 or self._has_given_up(until.timeouts, lasted=(now - (self._first_hit or self._began)) / NS)
@@ -103,7 +107,7 @@ class UntilWatch:
             and (not until.new_leader or self._has_new_leader())
             and (not until.good_passes or self._ends_well(passes, until.good_passes))
             and (not until.replaced or self._is_replaced())
-            and (not until.writes or self._writes_since(self._counts_from) >= until.writes)
+            and (not until.writes or self._writes_since(self._writes_count_from) >= until.writes)
         )
 
     @property
@@ -111,33 +115,33 @@ class UntilWatch:
         return FaultTrait.FAILS_OVER in self._window.step.fault.traits
 
     def _has_failed_over(self) -> bool:
-        """The new server may answer at the address of the former one, so all writes count from then on."""
+        """Returns whether the failover is done. All writes count from then on, as the address may be the same."""
         if not self._replaced_at and self._window.has_effect:
             self._replaced_at, self._former = now_ns(), set()
         return bool(self._replaced_at)
 
     def _is_replaced(self) -> bool:
-        """A node that has been replaced no longer has the fault, so its writes count again."""
+        """Returns whether the ended nodes were replaced. They have no fault then, so their writes count again."""
         samplers = self._window.samplers
         if not self._replaced_at and samplers and all(each.ended_after is not None for each in samplers):
             self._replaced_at, self._former = now_ns(), set()
         return bool(self._replaced_at)
 
     @property
-    def _counts_from(self) -> int:
+    def _writes_count_from(self) -> int:
         return self._replaced_at or self._began + IN_FLIGHT
 
     def _is_suspicious(self, passes: Samples) -> bool:
-        """Whether the caller may be retrying, or has left a request without an answer."""
+        """Returns whether the caller may be retrying, or has left a request without an answer."""
         is_unanswered = np.isin(passes["status"], (Status.CONNECTION, Status.TIMEOUT)).any()
-        return bool(is_unanswered) or len(self._met(Metered.calls)) > MANY_CALLS * len(passes)
+        return bool(is_unanswered) or len(self._calls_under_fault(Metered.calls)) > MANY_CALLS * len(passes)
 
     def _can_hit_no_more(self) -> bool:
         fault = self._window.step.fault
         return isinstance(fault, open_connections.OpenConnectionsFault) and not fault.needs_kernel
 
     def _is_healthy(self) -> bool:
-        """Two restarts of a node have shown all that further failed checks could."""
+        """Returns whether the last checks passed, or a node restarted twice, after which more checks show nothing."""
         checks = np.sort(self._ended_checks(), order="scheduled")
         probes = [(i, s) for i, s in enumerate(self._metrics.experiment.steady_state) if not s.service]
         for node in range(len(self._metrics.target.nodes)) if probes else ():
@@ -155,12 +159,16 @@ class UntilWatch:
         meters = self._calls.between(self._window.step.service, to.name if to else "")
         return [meter for meter in meters if meter.node in self._window.nodes]
 
-    def _met(self, which: Callable[[Metered], Calls]) -> Calls:
+    def _calls_under_fault(self, which: Callable[[Metered], Calls]) -> Calls:
         calls = np.concatenate([np.empty(0, call_log.CALL), *map(which, self._meters())])
-        return call_log.met(calls, self._window.injected_at or self._began, now_ns(), self._window.step.fault)
+        return call_log.calls_under_fault(
+            calls, self._window.injected_at or self._began, now_ns(), self._window.step.fault
+        )
 
     def _has_hit(self, times: int, last_look: int) -> bool:
-        """Without a meter, one hit is enough: a single connection may carry all calls."""
+        """Returns whether the fault hit `times` calls. Without a meter one hit is enough, as one connection may carry
+        all.
+        """
         if self._window.hits is None:
             if self._window.effect or now_ns() - self._began >= QUIET * NS:  # it counts no hits
                 self._first_hit = self._began
@@ -170,7 +178,7 @@ class UntilWatch:
         if not self._meters():
             self._first_hit = self._first_hit or last_look
             return True
-        calls = self._met(Metered.calls)
+        calls = self._calls_under_fault(Metered.calls)
         calls = calls[calls["ended"] >= self._began]  # the others may have passed before the fault worked
         if len(calls):
             self._first_hit = max(self._began, int(calls["began"].min()))
@@ -181,32 +189,33 @@ class UntilWatch:
             now - max((meter.silent_since() for meter in self._meters()), default=self._began) >= UNUSED * NS
         )
 
-    def _since_begin(self, known: Samples, new: Samples) -> Samples:
+    def _append_samples(self, known: Samples, new: Samples) -> Samples:
+        """Appends the new samples that were due under the fault, and did not end before its first hit."""
         new = new[new["scheduled"] + new["latency"] >= (self._first_hit or 0)]
         return np.concatenate((known, new[new["scheduled"] >= self._began]))
 
     def _ended_passes(self) -> Samples:
-        """Up to the first one that is still open: quick passes must not hide one that hangs."""
+        """Returns the passes up to the first that is still open, so that quick ones don't hide one that hangs."""
         complete = samples.complete_before(self._directory / recorded.PASSES)
-        self._passes = self._since_begin(self._passes, recorded.measured(self._pass_file.read()))
+        self._passes = self._append_samples(self._passes, recorded.measured_passes(self._pass_file.read()))
         ended: Samples = self._passes[self._passes["scheduled"] < complete]
         return ended
 
     def _ended_checks(self) -> Samples:
         complete = samples.complete_before(self._directory / "samples.bin")
-        self._checks = self._since_begin(self._checks, self._check_file.read())
+        self._checks = self._append_samples(self._checks, self._check_file.read())
         ended: Samples = self._checks[self._checks["scheduled"] < complete]
         return ended
 
-    def _fewest(self, passes: Samples) -> int:
-        """Passes of any one journey. Without journeys, the checks of each probe stand in for them."""
+    def _min_pass_count(self, passes: Samples) -> int:
+        """Returns the fewest passes that any journey has, or without journeys the fewest checks of a probe."""
         if journeys := len(self._metrics.journeys.states):
             return int(np.bincount(passes["probe"], minlength=journeys).min())
         checks, probes = self._ended_checks(), self._metrics.experiment.steady_state
         return min(len(readings(checks, i).scheduled) for i in range(len(probes)))
 
     def _ends_well(self, passes: Samples, times: int) -> bool:
-        """Whether the latest passes of each journey succeeded, or without journeys the latest checks of each probe.
+        """Returns whether the last `times` passes of each journey succeeded, or else those checks of each probe.
 
         After an election, only those count that began since then.
         """
@@ -220,12 +229,16 @@ class UntilWatch:
         return all(len(good) >= times and good[-times:].all() for good in series)
 
     def _has_given_up(self, times: int, *, lasted: float) -> bool:
-        """A call may have no timeout if it waits longer than all that were given up, or began before them.
+        """Returns whether the caller has timed out `times` calls, and no waiting call may lack a timeout.
 
-        Under a hang at connect, only attempts to connect count. Under another hang, only established calls do.
+        A call may lack one if it waits longer than all that were given up, or began before them. Under a hang at connect,
+        only attempts to connect count. Under another hang, only established calls do.
         """
         fault = self._window.step.fault
-        ended, unsettled = self._met(Metered.settled), self._met(Metered.unsettled)
+        ended, unsettled = (
+            self._calls_under_fault(Metered.settled),
+            self._calls_under_fault(Metered.unsettled),
+        )
         counted, watched = _TIMEOUTS[at := call_log.hangs_at(fault)]
         given_up = np.sort(ended[np.isin(ended["outcome"], counted)], order="began")
         waiting = unsettled[np.isin(unsettled["outcome"], watched)]
@@ -240,7 +253,9 @@ class UntilWatch:
         return not (is_longer | (waiting["began"] < given_up["began"][:times][-1])).any()
 
     def _has_discarded(self, passes: Samples) -> bool:
-        """One discarded connection stands for the rest of its pool, unless another one has been kept for longer."""
+        """Returns whether the caller has dropped its dead connections, or does well without them. One discarded
+        connection stands for its pool, unless another was kept for longer.
+        """
         now = now_ns()
         if not (dead := dead_connections.between(self._meters(), self._window.injected_at or 0, now)):
             return True
@@ -254,6 +269,7 @@ class UntilWatch:
         return bool(is_unharmed and not (failed["status"] == Status.TIMEOUT).any())
 
     def _is_detected(self, passes: Samples) -> bool:
+        """Returns whether a health check has failed for each probed service whose journey has failed."""
         failed = np.unique(passes["probe"][passes["status"] != Status.OK]).tolist()
         probes = list(enumerate(self._metrics.experiment.steady_state))
         failing = {self._metrics.journeys.states[i].service for i in failed} & {s.service for _, s in probes}
@@ -262,10 +278,12 @@ class UntilWatch:
 
     def _is_steady(self) -> bool:
         stable = self._metrics.experiment.recovery.stable
-        return self._metrics.has_measured(stable, self._began) and not self._metrics.unsteady(stable)
+        return self._metrics.has_measured(stable, self._began) and not self._metrics.steady_state_problems(
+            stable
+        )
 
     def _has_new_leader(self) -> bool:
-        """With a workload, the failover is complete when another node has acknowledged a write."""
+        """Returns whether another node leads. With a workload, it must also have acknowledged a write."""
         if not (self._fails_over or self._leaders() - self._former or self._has_direct_write()):
             return False
         self._elected_at = self._elected_at or now_ns()
@@ -277,15 +295,15 @@ class UntilWatch:
             return 0
         ops = without_unplaced_kept(samples.load(self._directory / "ops.bin"))
         writes = ops[(ops["node"] >= samples.WRITE) & (ops["status"] == samples.Outcome.OK)]
-        writes = writes[~np.isin(writes["probe"], self._former_numbers)]
+        writes = writes[~np.isin(writes["probe"], self._former_node_numbers)]
         return int((writes["scheduled"] + writes["latency"] > since).sum())
 
     def _has_direct_write(self) -> bool:
         ops = samples.load(self._directory / samples.SIDE_OPERATIONS)
-        return len(direct_writes_beside(ops, self._former_numbers, self._began)) > 0
+        return len(direct_writes_beside(ops, self._former_node_numbers, self._began)) > 0
 
     @property
-    def _former_numbers(self) -> list[int]:
+    def _former_node_numbers(self) -> list[int]:
         return [n for n, node in enumerate(self._metrics.target.nodes, 1) if node.name in self._former]
 
     def _leaders(self) -> set[str]:

@@ -22,7 +22,7 @@ GAPS = 10  # times the usual distance of two missing passes. Fewer in a row may 
 
 
 def has_stall_ended(arrived: NDArray[np.bool_]) -> bool:
-    """Takes whether each overdue pass has arrived, the oldest first. Lost passes stay missing, unlike late ones."""
+    """Returns whether enough of the latest overdue passes (oldest first) arrived in a row. Lost ones stay missing."""
     missing = np.flatnonzero(~arrived)
     if not len(missing):
         return len(arrived) >= MIN_ARRIVED
@@ -48,9 +48,11 @@ class UserRecovery:
         return now - self._stalled_at >= self._stable * NS and self._are_requests_steady()
 
     def _are_requests_steady(self) -> bool:
-        """Journeys stand for the users. Without them, all probes do."""
+        """Returns whether the journeys, or without them all probes, are within their tolerance."""
         users = self._metrics.journeys if self._metrics.journeys.states else self._metrics
-        return self._metrics.has_measured(self._stable, self._began) and not users.unsteady(self._stable)
+        return self._metrics.has_measured(self._stable, self._began) and not users.steady_state_problems(
+            self._stable
+        )
 
     def _has_recent_write(self, now: int) -> bool:
         if self._metrics.experiment.workload is None:
@@ -60,11 +62,11 @@ class UserRecovery:
         return bool((writes["scheduled"] + writes["latency"] > max(now - SLACK, self._began)).any())
 
     def _has_no_late_work(self, now: int) -> bool:
-        """A data check that is read only at the end of the run has no arrivals, and can't tell."""
+        """Returns whether each data check lists the recent passes. One that is read only at the end is skipped."""
         passes = samples.load(self._directory / recorded.PASSES)
         for journey, state in enumerate(recorded.states(self._directory)):
             marks = Marks(state["prefix"], state["origin"])
-            acknowledged = recorded.acknowledged(passes, journey, marks)
+            acknowledged = recorded.acknowledged_passes(passes, journey, marks)
             for effect in range(len(state["effects"])):
                 arrivals = recorded.arrivals(self._directory, journey, effect)
                 if len(arrivals) and not self._have_latest_arrived(acknowledged, arrivals, marks, now):

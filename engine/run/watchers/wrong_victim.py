@@ -6,7 +6,7 @@ from pathlib import Path
 from engine.experiment import Experiment
 from engine.formats.text import join
 from engine.judge.availability.node_recovery import Lane
-from engine.judge.availability.readings import of_node
+from engine.judge.availability.readings import node_readings
 from engine.probes import Probe
 from engine.records.causes import Cause, Reason
 from engine.records.samples import Tail
@@ -35,7 +35,7 @@ class WrongVictims:
             if lane.service != service or lane.node_name not in spans:
                 continue
             node, (start, end) = nodes[lane.node_name], spans[lane.node_name]
-            readings = of_node(checks, lane.node, lane.probe)
+            readings = node_readings(checks, lane.node, lane.probe)
             during = readings.good[(readings.scheduled >= start) & (readings.completed <= end)]
             if _asks_server(self._probes[lane.probe], node) and len(during) >= MIN_ANSWERS and during.all():
                 answering.add(node.own_address)

@@ -49,7 +49,7 @@ def escape(text: str) -> str:
     return _CONTROL.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
 
 
-def trusted(text: str) -> str:
+def mark_as_trusted(text: str) -> str:
     """Marks the escape sequences in `text` as the program's own, which a protected stream lets pass."""
     return text.replace(_ESC, _TRUSTED_ESC)
 
@@ -73,7 +73,7 @@ def write_erasable(line: str) -> None:
 
 
 def erase_last_line() -> None:
-    """Erases that of `write_erasable`, if it is still there."""
+    """Erases the line that `write_erasable` has shown, if it is still there."""
     if _erasable.is_set():
         _erasable.clear()
         _write_raw(_ERASE)
@@ -92,7 +92,7 @@ def _write(stream: io.TextIOWrapper, text: str) -> int:
     try:
         type(stream).write(stream, escape(text).replace(_TRUSTED_ESC, _ESC))
     except BrokenPipeError:
-        _drop(stream)
+        _redirect_to_null(stream)
     return len(text)
 
 
@@ -100,11 +100,11 @@ def _flush(stream: io.TextIOWrapper) -> None:
     try:
         type(stream).flush(stream)
     except BrokenPipeError:
-        _drop(stream)
+        _redirect_to_null(stream)
 
 
-def _drop(stream: io.TextIOWrapper) -> None:
-    """The buffer still holds text, which Python writes when it exits."""
+def _redirect_to_null(stream: io.TextIOWrapper) -> None:
+    """Notes that the pipe is closed, and points the stream at /dev/null, since Python writes its buffer at exit."""
     _closed.set()
     with open(os.devnull, "wb") as nowhere:
         os.dup2(nowhere.fileno(), stream.fileno())

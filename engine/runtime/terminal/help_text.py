@@ -24,5 +24,5 @@ def command_list(summaries: Mapping[str, str]) -> str:
 
 
 def exit_codes(*meanings: str) -> str:
-    """Takes the meanings of the codes from 0 on, with "" for a code that the command does not use."""
+    """Returns a sentence that lists a command's exit codes. `meanings` count from 0, with "" for an unused code."""
     return f"Exit codes: {', '.join(f'{code} {text}' for code, text in enumerate(meanings) if text)}."

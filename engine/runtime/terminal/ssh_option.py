@@ -8,14 +8,14 @@ def add_ssh(parser: ArgumentParser) -> None:
         "--ssh",
         nargs="?",
         const="",
-        type=_user,
+        type=_parse_user,
         metavar="USER",
         help="reach the nodes on other hosts over SSH, with sudo; default user: from ~/.ssh/config",
     )
 
 
-def _user(word: str) -> str:
-    """The error does not repeat the word, since a URL may have a password."""
+def _parse_user(word: str) -> str:
+    """Returns the word if it can be a user name. The error doesn't repeat it, since it may be a URL with a password."""
     if set(word) & set(":/="):
         raise ArgumentTypeError("this takes a user name. Put the URL or file before --ssh.")
     return word

@@ -15,7 +15,9 @@ INTERVAL = 1.0  # seconds between two looks at the clock
 
 
 class Status:
-    """Writes to standard error. A terminal gets one line that other output replaces, and a log a line after each silence."""
+    """Shows a command's activity on standard error: in a terminal as one line that other output replaces, and in a log
+    after each silence.
+    """
 
     def __init__(self, doing: str) -> None:
         self.remark = ""  # follows the activity and its duration
@@ -35,13 +37,13 @@ class Status:
         terminal.erase_last_line()
 
     def begin(self, doing: str) -> None:
-        """An empty text changes nothing."""
+        """Shows a new activity, and counts its time from now. An empty text changes nothing."""
         if doing and doing != self._doing:
             self._doing, self._since = doing, time.monotonic()
 
     @contextmanager
     def paused(self) -> Iterator[None]:
-        """Writes nothing meanwhile, as while a person answers a question."""
+        """Hides the status during the block, as while a person answers a question."""
         self._is_paused = True
         terminal.erase_last_line()
         try:

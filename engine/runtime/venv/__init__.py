@@ -18,7 +18,7 @@ from typing import Any
 
 from engine import ROOT, state
 from engine.runtime.venv.limit import time_limit, too_late
-from engine.runtime.venv.pins import MANUAL, name_of, pinned, unfinished
+from engine.runtime.venv.pins import MANUAL, name_of, pinned_requirements, unfinished
 from engine.runtime.venv.visitors import IN_PROGRESS, SIGN_IN, is_anonymous, is_in_progress, perform, serving
 
 __all__ = [
@@ -74,7 +74,7 @@ def obstacle(package: str) -> str:
         return "The small image does not include it."
     if not is_own():
         return "chaosboard installs packages only into the .venv that `make` creates in a clone."
-    if package != MANUAL and package not in pinned():
+    if package != MANUAL and package not in pinned_requirements():
         return "requirements.txt has no version of it."
     if is_off():
         return f"{SWITCH} is off."
@@ -110,7 +110,9 @@ def waited_since(moment: float) -> bool:
 
 
 def _install(package: str) -> str:
-    """Returns the last line of a failed installer. It has its own session and no mark, so Ctrl-C lets it finish."""
+    """Runs the installer, and returns its last line if it fails, or else "". It has its own session and no mark, so
+    Ctrl-C lets it finish.
+    """
     hidden = (*state.SECRETS, state.OWNER, state.PART)
     environ = {"PIP_RETRIES": "1", "UV_HTTP_RETRIES": "1"}
     environ |= {name: value for name, value in os.environ.items() if name not in hidden}

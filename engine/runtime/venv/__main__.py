@@ -17,16 +17,18 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from engine import ROOT
+from engine.errors import Refused
 from engine.runtime.venv import leftovers
 from engine.runtime.venv.limit import time_limit, too_late
-from engine.runtime.venv.pins import MANUAL, for_the_start, name_of, pinned, unfinished
-from engine.errors import Refused
+from engine.runtime.venv.pins import MANUAL, for_the_start, name_of, pinned_requirements, unfinished
 
 BUILDERS = ("sphinx", "myst-parser")
 
 
 def main(wanted: str = "") -> int:
-    """Keeps the time limit itself, because it outlives the process that needs the package."""
+    """Installs a package, builds the manual, or installs what the start needs. It keeps the time limit itself, since it
+    outlives its caller.
+    """
     signal.signal(signal.SIGALRM, lambda *_: sys.exit(f"ERROR: {too_late()}."))
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda received, _: sys.exit(128 + received))
@@ -37,9 +39,11 @@ def main(wanted: str = "") -> int:
     lock = os.open(sys.prefix, os.O_RDONLY)
     fcntl.flock(lock, fcntl.LOCK_EX)
     os.set_inheritable(lock, True)  # if this process is killed, the next one waits for its installer
-    installed = _installed()
+    installed = _installed_names()
     if not wanted:
-        return _install({*for_the_start(), *(installed & pinned().keys())}, "the packages of chaosboard")
+        return _install(
+            {*for_the_start(), *(installed & pinned_requirements().keys())}, "the packages of chaosboard"
+        )
     packages = set(BUILDERS if wanted == MANUAL else [wanted])
     mark = unfinished(wanted)
     was_killed = mark.exists()
@@ -48,7 +52,7 @@ def main(wanted: str = "") -> int:
         try:
             status = _install(packages, " and ".join(sorted(packages)))
         finally:  # a package that is there after a failure may lack its dependencies
-            if not was_killed and not packages & (_installed() - installed):
+            if not was_killed and not packages & (_installed_names() - installed):
                 mark.unlink()
         if status:
             return status
@@ -56,14 +60,14 @@ def main(wanted: str = "") -> int:
     return _build_manual() if wanted == MANUAL else 0
 
 
-def _installed() -> set[str]:
+def _installed_names() -> set[str]:
     importlib.invalidate_caches()
     return {name_of(package.name or "") for package in distributions()}
 
 
 def _install(packages: set[str], label: str) -> int:
-    """The other pins are constraints, in which pip allows no [extras]."""
-    pins, wanted = pinned(), Path(sys.prefix, "wanted.txt")
+    """Installs the packages at their pinned versions, with all other pins as constraints, and returns the exit status."""
+    pins, wanted = pinned_requirements(), Path(sys.prefix, "wanted.txt")
     wanted.with_name("pins.txt").write_text(re.sub(r"\[.*?\]", "", "\n".join(pins.values())), "utf-8")
     wanted.write_text("\n".join(["-c pins.txt", *(pins[name] for name in sorted(packages))]), "utf-8")
     venv, before, status = os.path.relpath(sys.prefix), leftovers.entries(), 1
@@ -76,7 +80,7 @@ def _install(packages: set[str], label: str) -> int:
 
 
 def _call(*argv: str | Path) -> int:
-    """No process and no temporary file of the command outlasts this call."""
+    """Runs a command and returns its exit status. None of its processes and temporary files outlasts this call."""
     with TemporaryDirectory(prefix="chaosboard-install-", ignore_cleanup_errors=True) as scratch:
         environ = {**os.environ, "TMPDIR": scratch}
         process = subprocess.Popen(argv, env=environ, close_fds=False, start_new_session=True)

@@ -14,7 +14,7 @@ def entries() -> set[Path]:
 
 
 def remove_since(before: set[Path]) -> None:
-    """Keeps complete packages: a person may have installed one meanwhile."""
+    """Removes the entries that are not in `before`, except complete packages: a person may have installed one meanwhile."""
     new = entries() - before
     files = [file for info in new if info.suffix == ".dist-info" for file in _files_if_complete(info)]
     for entry in new - {path for file in files for path in (file, *file.parents)}:
@@ -25,7 +25,7 @@ def remove_since(before: set[Path]) -> None:
 
 
 def _files_if_complete(info: Path) -> list[Path]:
-    """pip and uv write INSTALLER after the files of the package."""
+    """Returns the files of a package, or [] if one is missing. pip and uv write INSTALLER last."""
     try:
         rows = csv.reader((info / "RECORD").read_text("utf-8", "replace").splitlines())
     except OSError:

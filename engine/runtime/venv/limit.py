@@ -10,7 +10,7 @@ DEFAULT = "10m"
 
 
 def time_limit() -> float:
-    """Returns seconds. Raises Refused for a bad setting."""
+    """Returns the seconds that an install or download may take. Raises Refused for a bad setting."""
     text = os.environ.get(SETTING) or DEFAULT
     try:
         seconds = units.parse(text, "duration")

@@ -11,8 +11,8 @@ EXTRAS_HEADING = "\n# Extras"  # in requirements.txt: the start needs the packag
 MANUAL = "docs"  # in the place of a package: the pages under /docs/, and what builds them
 
 
-def pinned() -> dict[str, str]:
-    """The line of each package, by its name."""
+def pinned_requirements() -> dict[str, str]:
+    """Returns the pinned requirement line of each package, by its name."""
     return _by_name("\n".join((ROOT / name).read_text(encoding="utf-8") for name in LISTS))
 
 
@@ -26,7 +26,7 @@ def name_of(requirement: str) -> str:
 
 
 def unfinished(package: str) -> Path:
-    """Exists while the package is being installed, and after its installer was killed."""
+    """Returns the file that exists while the package is being installed, and after its installer was killed."""
     return Path(sys.prefix, f".installing-{package}")
 
 

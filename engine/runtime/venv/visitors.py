@@ -29,7 +29,9 @@ _places = threading.Semaphore(MAX_WAITING)
 
 @contextmanager
 def serving(is_signed_in: Callable[[], bool], tell: Callable[[str], None]) -> Iterator[None]:
-    """The block answers a request. `tell` gets a sentence for each install."""
+    """Marks the block as the work on a dashboard request, whose installs need a signed-in user. `tell` gets a sentence
+    for each install.
+    """
     token = _visitor.set(Visitor(is_signed_in, tell, time.monotonic() + PATIENCE))
     try:
         yield
@@ -38,6 +40,7 @@ def serving(is_signed_in: Callable[[], bool], tell: Callable[[str], None]) -> It
 
 
 def is_anonymous() -> bool:
+    """Returns whether a dashboard request is being answered for a user who is not signed in."""
     visitor = _visitor.get()
     return visitor is not None and not visitor.is_signed_in()
 
@@ -54,7 +57,7 @@ def perform(package: str, label: str, install: Callable[[], str]) -> str:
         return SIGN_IN
     with _starting:
         if not is_in_progress(package):
-            _installs[package] = _in_thread(install)
+            _installs[package] = _start_in_thread(install)
         future = _installs[package]
     if _places.acquire(blocking=False):
         wait([future], max(visitor.deadline - time.monotonic(), 0.0))
@@ -65,8 +68,8 @@ def perform(package: str, label: str, install: Callable[[], str]) -> str:
     return why
 
 
-def _in_thread(install: Callable[[], str]) -> Future[str]:
-    """No executor, because the process would wait for that at its exit."""
+def _start_in_thread(install: Callable[[], str]) -> Future[str]:
+    """Runs `install` in a daemon thread. The process would wait for an executor at its exit."""
     future = Future[str]()
 
     def run() -> None:

@@ -46,7 +46,7 @@ class _Dataset(Dataset):
         return [node.name for node in self.target.nodes]
 
     async def replica(self, node: str) -> "_Session":
-        """A monitor answers from its own store, and only under a lease, which it gets once it has caught up."""
+        """Returns a session at one monitor, which answers from its own store once it has caught up."""
         return _Session(self.target, self.pinned_to(node), self.prefix)
 
     async def prepare(self) -> None:

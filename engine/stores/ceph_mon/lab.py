@@ -65,7 +65,7 @@ class CephMon(System):
         return [self._server(site, *row) for row in rows]
 
     def _server(self, site: Site, name: str, place: Place, door: Door) -> Server:
-        """A monitor. All others and the clients use the same address: it refuses connections for another one."""
+        """Creates one monitor. Peers and clients share one address, since it refuses any other."""
         data = site.fresh(f"{name}.data")
         mon = (CEPH_MON.get(), "-c", str(site.directory / "ceph.conf"), "-i", name, "--mon-data", str(data))
         run(*mon, "--mkfs", "--monmap", str(site.directory / "monmap"))

@@ -64,9 +64,9 @@ def _listeners_in_namespaces(host: str, port: int) -> list[int]:
     pids = []
     for pid in _monitor_pids():
         with contextlib.suppress(OSError, EngineError):
-            if networks.elsewhere(pid):
+            if networks.is_in_other_network(pid):
                 addresses = networks.addresses(f"/proc/{pid}/ns/net")
-                if host in addresses and port in networks.listening([pid], pid):
+                if host in addresses and port in networks.listening_ports([pid], pid):
                     pids.append(pid)
     return pids
 

@@ -37,7 +37,7 @@ from engine.records.calls import (
     Place,
 )
 from engine.records.updated_keys import elements_among
-from engine.stores.etcd.protocol import OF_LEARNER, describe, etcd_client
+from engine.stores.etcd.protocol import OF_LEARNER, describe_error, etcd_client
 from engine.target import Node, Target
 from engine.wire import WireError
 from engine.wire.http import Http
@@ -101,7 +101,7 @@ class _Dataset(Dataset):
         return [node.name for node in self._voters()]
 
     async def replica(self, node: str) -> Session:
-        """A member answers a linearizable read only after it has applied all that the leader had committed."""
+        """Returns a session at one member once a linearizable read shows that it has caught up. Raises Behind."""
         request = {"key": self.key("")}
         async with self._session_at(node) as session:
             await session.post("/v3/kv/range", {**request, "serializable": True})
@@ -133,7 +133,7 @@ class _Dataset(Dataset):
             await self._ask_any("/v3/lease/revoke", {"ID": self.lease})
 
     async def _remove_abandoned(self, operations: int) -> None:
-        """Each key names the lease. Without any key, the lease is left to expire."""
+        """Removes a dead run's keys and the lease that they name. Without keys, the lease just expires."""
         first = await self._ask_any("/v3/kv/range", {**self.all_keys(), "limit": 1})
         for kv in first.get("kvs", ()):
             self.lease = kv.get("lease", "0")
@@ -141,15 +141,15 @@ class _Dataset(Dataset):
 
     def all_keys(self) -> Json:
         end = self.prefix[:-1] + chr(ord(self.prefix[-1]) + 1)
-        return {"key": _encoded(self.prefix), "range_end": _encoded(end)}
+        return {"key": _encode_key(self.prefix), "range_end": _encode_key(end)}
 
     def key(self, name: object) -> str:
-        return _encoded(f"{self.prefix}{name}")
+        return _encode_key(f"{self.prefix}{name}")
 
     def put(self, name: object, value: Any) -> Json:
         return {
             "key": self.key(name),
-            "value": _json(value),
+            "value": _encode_value(value),
             "lease": self.lease,
         }
 
@@ -189,7 +189,7 @@ class _Session(HttpSession[Http], VersionedKeys):
 
     async def do_cas(self, call: Call) -> Answer:
         old, new = call.value
-        same = {"key": self.dataset.key(call.key), "target": "VALUE", "value": _json(old)}
+        same = {"key": self.dataset.key(call.key), "target": "VALUE", "value": _encode_value(old)}
         put = {"request_put": self.dataset.put(call.key, new)}
         answer = await self.post("/v3/kv/txn", {"compare": [same], "success": [put]})
         if not answer.get("succeeded"):
@@ -199,10 +199,12 @@ class _Session(HttpSession[Http], VersionedKeys):
     # Sets, queues, accounts
 
     async def list_elements(self) -> list[int]:
-        return elements_among(map(self._name_of, await self._all({"keys_only": True}, latest=False)))
+        return elements_among(
+            map(self._name_of, await self._read_all_keys({"keys_only": True}, latest=False))
+        )
 
     async def _balances(self) -> Json:
-        return {self._name_of(kv): _value(kv) for kv in await self._all({}, latest=False)}
+        return {self._name_of(kv): _value(kv) for kv in await self._read_all_keys({}, latest=False)}
 
     def _name_of(self, kv: Json) -> str:
         return b64decode(kv["key"])[len(self.dataset.prefix) :].decode()
@@ -223,7 +225,7 @@ class _Session(HttpSession[Http], VersionedKeys):
 
     async def do_dequeue(self, call: Call) -> Answer:
         first = {"limit": 1, "sort_order": "ASCEND", "sort_target": "CREATE"}
-        kvs = await self._all(first, latest=True)
+        kvs = await self._read_all_keys(first, latest=True)
         if not kvs:
             return Answer(None)
         compare = {"key": kvs[0]["key"], "target": "MOD", "mod_revision": kvs[0]["mod_revision"]}
@@ -234,7 +236,7 @@ class _Session(HttpSession[Http], VersionedKeys):
         """Reads and deletes all elements in one transaction."""
         in_order = {"sort_order": "ASCEND", "sort_target": "CREATE"}
         if self.from_replicas:  # see `Dataset.replica`
-            return Answer([_value(kv) for kv in await self._all(in_order, latest=False)])
+            return Answer([_value(kv) for kv in await self._read_all_keys(in_order, latest=False)])
         every = self.dataset.all_keys()
         read = {"request_range": {**every, **in_order}}
         answer = await self.post("/v3/kv/txn", {"success": [read, {"request_delete_range": every}]})
@@ -290,7 +292,7 @@ class _Session(HttpSession[Http], VersionedKeys):
     # Requests
 
     async def get(self, name: str, *, latest: bool = False) -> Entry:
-        return Entry(*_first(await self._read_range({"key": self.dataset.key(name)}, latest=latest)))
+        return Entry(*_first_entry(await self._read_range({"key": self.dataset.key(name)}, latest=latest)))
 
     async def put(self, name: str, value: Any) -> int:
         return _revision(await self.post("/v3/kv/put", self.dataset.put(name, value)))
@@ -298,7 +300,7 @@ class _Session(HttpSession[Http], VersionedKeys):
     async def put_if(self, name: str, value: Any, read: Entry) -> int:
         return await self._put_if_same({name: read.version}, {name: value})
 
-    async def _all(self, options: Json, *, latest: bool) -> list[Json]:
+    async def _read_all_keys(self, options: Json, *, latest: bool) -> list[Json]:
         answer = await self._read_range({**self.dataset.all_keys(), **options}, latest=latest)
         return list(answer.get("kvs", ()))
 
@@ -314,7 +316,7 @@ class _Session(HttpSession[Http], VersionedKeys):
         ]
         answer = await self._post_read("/v3/kv/txn", {"success": reads})
         return {
-            name: _first(response["response_range"])
+            name: _first_entry(response["response_range"])
             for name, response in zip(names, answer["responses"], strict=True)
         }
 
@@ -334,12 +336,12 @@ class _Session(HttpSession[Http], VersionedKeys):
         return _revision(answer)
 
     async def _post_read(self, path: str, body: Json) -> Json:
-        """As `post`, for a request that changes nothing: so it raises Failed, and never Unknown."""
+        """Sends a request that changes nothing, so its errors are Failed and never Unknown."""
         with changing_nothing():
             return await self.post(path, body)
 
     async def post(self, path: str, body: Json) -> Json:
-        """The answer of the member whose turn it is. Raises Failed or Unknown."""
+        """Sends the request to the member whose turn it is. Raises Failed or Unknown."""
         with self.next_node() as member:
             answer = await member.request("POST", path, orjson.dumps(body))
             return _parse(answer.status, answer.body)
@@ -355,7 +357,7 @@ def _parse(status: int, body: bytes) -> Json:
     if status != 200:
         message = str(data.get("message") or data.get("error"))
         sure = any(word in message for word in REFUSALS)
-        raise (Failed if sure else Unknown)(describe(status, body) if status in (400, 401) else message)
+        raise (Failed if sure else Unknown)(describe_error(status, body) if status in (400, 401) else message)
     return data
 
 
@@ -363,7 +365,7 @@ def _revision(answer: Json) -> int:
     return int(answer["header"]["revision"])
 
 
-def _first(answer: Json) -> tuple[Any, int]:
+def _first_entry(answer: Json) -> tuple[Any, int]:
     """Value and revision of the only key in the answer; None and 0 if it is empty."""
     kvs = answer.get("kvs", ())
     return (_value(kvs[0]), int(kvs[0]["mod_revision"])) if kvs else (None, 0)
@@ -373,9 +375,9 @@ def _value(kv: Json) -> Any:
     return orjson.loads(b64decode(kv["value"]))
 
 
-def _json(value: Any) -> str:
+def _encode_value(value: Any) -> str:
     return b64encode(orjson.dumps(value)).decode()
 
 
-def _encoded(key: str) -> str:
+def _encode_key(key: str) -> str:
     return b64encode(key.encode()).decode()

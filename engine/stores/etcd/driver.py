@@ -40,8 +40,8 @@ class Etcd(Driver):
     # Lead
 
     def capture_lead(self, node: Node, to: str, back: bool) -> Captured:
-        """Raises Refused where the node is not the leader, or no other member could take the lead."""
-        seen = _look(node)
+        """Records the cluster and the candidates. Raises Refused if the node does not lead or none can take over."""
+        seen = _read_cluster(node)
         me = seen["me"]
         if seen["leader"] != me:
             leads = _name(seen["members"], seen["leader"])
@@ -59,9 +59,9 @@ class Etcd(Driver):
     def hand_over(self, captured: Captured) -> str:
         """Transfers the lead to the first member that takes it, and returns its name."""
         why = EngineError("No member became the leader.")
-        for member in sorted(captured["to"], key=lambda id: not _answers(captured, id)):
+        for member in sorted(captured["to"], key=lambda id: not _is_responding(captured, id)):
             try:
-                _pass_on(captured, captured["address"], member)
+                _transfer_leadership(captured, captured["address"], member)
                 return _name(captured["members"], member)
             except Unreachable:
                 raise
@@ -79,20 +79,20 @@ class Etcd(Driver):
     def hand_back(self, captured: Captured) -> None:
         leader = _leader(captured)
         if leader != captured["me"]:
-            _pass_on(captured, _place(captured, leader), captured["me"])
+            _transfer_leadership(captured, _address_of(captured, leader), captured["me"])
 
     def led(self, captured: Captured) -> ReadBack:
-        """Whether the members have a leader: only then is a linearizable read answered."""
+        """Verifies that the cluster has a leader, by a linearizable read."""
         leader = _leader(captured)
-        _anywhere(captured, "/v3/kv/range", {"key": "AA==", "keys_only": True})
+        _post_to_any_member(captured, "/v3/kv/range", {"key": "AA==", "keys_only": True})
         name = _name(captured["members"], leader)
         return ReadBack(True, f"{name} is the leader with a majority")
 
     # Members
 
     def capture_members(self, node: Node) -> Captured:
-        """Raises Refused where a further voter would leave no majority, or an unstarted member exists already."""
-        seen = _look(node)
+        """Records the members. Raises Refused if one more voter would break the quorum, or one never started."""
+        seen = _read_cluster(node)
         if strange := [m["peers"][0] for m in seen["members"] if not m["name"]]:
             raise Refused(
                 f"The cluster already has a member that was added but never started, at {strange[0]}.",
@@ -100,7 +100,7 @@ class Etcd(Driver):
             )
         voters = [m for m in seen["members"] if not m["learner"]]
         needed = (len(voters) + 1) // 2 + 1
-        here = sum(m["id"] == seen["me"] or _answers(seen, m["id"]) for m in voters)
+        here = sum(m["id"] == seen["me"] or _is_responding(seen, m["id"]) for m in voters)
         if here < needed:
             raise Refused(
                 f"With one more voter, a quorum would need {needed} of {len(voters) + 1} members, but only {here} respond."
@@ -116,7 +116,7 @@ class Etcd(Driver):
                     Connected.of(captured).connection,
                     captured["address"],
                     "/v3/cluster/member/add",
-                    {"peerURLs": [_url(mark)]},
+                    {"peerURLs": [_marked_peer_url(mark)]},
                 )
                 return
             except EngineError as error:
@@ -127,33 +127,34 @@ class Etcd(Driver):
     def remove_member(self, captured: Captured, mark: str) -> None:
         """Removes the member, and looks again: the order of a killed process may take effect a moment later."""
         for pause in (LATE_ORDER_TIME, 0.0):
-            for member in self._marked(captured, mark):
+            for member in self._members_with_mark(captured, mark):
                 try:
-                    _anywhere(captured, "/v3/cluster/member/remove", {"ID": member["id"]})
+                    _post_to_any_member(captured, "/v3/cluster/member/remove", {"ID": member["id"]})
                 except EngineError as error:
                     if "not found" not in str(error):
                         raise
             time.sleep(pause)
 
     def removed(self, captured: Captured, mark: str) -> ReadBack:
-        if members := self._marked(captured, mark):
+        """Verifies that the fault's member is no longer in the cluster."""
+        if members := self._members_with_mark(captured, mark):
             return ReadBack(False, f"the unstarted member {members[0]['id']} is still in the cluster")
         return ReadBack(True, "the unstarted member was removed")
 
-    def _marked(self, captured: Captured, mark: str) -> list[Member]:
-        members = _members(_listed(captured))
-        return [m for m in members if _url(mark) in m["peers"]]
+    def _members_with_mark(self, captured: Captured, mark: str) -> list[Member]:
+        members = _parse_members(_list_members(captured))
+        return [m for m in members if _marked_peer_url(mark) in m["peers"]]
 
 
-def _url(mark: str) -> str:
+def _marked_peer_url(mark: str) -> str:
     return f"{NOWHERE}?chaosboard={mark}"
 
 
-def _look(node: Node) -> Captured:
+def _read_cluster(node: Node) -> Captured:
     """The node's address, its id and its leader's, and the members: id, name, learner, peers, clients."""
     address = node.upstream or node.address
     status = _post(node.connection, address, "/v3/maintenance/status", {})
-    members = _members(_post(node.connection, address, "/v3/cluster/member/list", {}))
+    members = _parse_members(_post(node.connection, address, "/v3/cluster/member/list", {}))
     me, leader = str(status["header"]["member_id"]), str(status.get("leader", "0"))
     return {
         "address": address,
@@ -164,7 +165,7 @@ def _look(node: Node) -> Captured:
     }
 
 
-def _members(answer: Json) -> list[Member]:
+def _parse_members(answer: Json) -> list[Member]:
     return [
         {
             "id": str(m["ID"]),
@@ -181,13 +182,13 @@ def _name(members: list[Member], id: str) -> str:
     return next((m["name"] for m in members if m["id"] == id), "") or "nobody"
 
 
-def _places(captured: Captured) -> list[str]:
+def _member_addresses(captured: Captured) -> list[str]:
     """The addresses at which members can be asked: the node first, then the client URLs of the others."""
     others = [url for m in captured["members"] if m["id"] != captured["me"] for url in m["clients"]]
     return [captured["address"], *others]
 
 
-def _place(captured: Captured, id: str) -> str:
+def _address_of(captured: Captured, id: str) -> str:
     if id == captured["me"]:
         return str(captured["address"])
     urls: list[str] = next((m["clients"] for m in captured["members"] if m["id"] == id), [])
@@ -196,9 +197,9 @@ def _place(captured: Captured, id: str) -> str:
     return str(urls[0])
 
 
-def _answers(captured: Captured, id: str) -> bool:
+def _is_responding(captured: Captured, id: str) -> bool:
     try:
-        _post(Connected.of(captured).connection, _place(captured, id), "/v3/maintenance/status", {})
+        _post(Connected.of(captured).connection, _address_of(captured, id), "/v3/maintenance/status", {})
     except EngineError:
         return False
     return True
@@ -206,21 +207,21 @@ def _answers(captured: Captured, id: str) -> bool:
 
 def _leader(captured: Captured) -> str:
     """The id of the leader. Raises Unreachable where no member answers, EngineError where none leads."""
-    leader = str(_anywhere(captured, "/v3/maintenance/status", {}).get("leader", "0"))
+    leader = str(_post_to_any_member(captured, "/v3/maintenance/status", {}).get("leader", "0"))
     if leader == "0":
         raise EngineError("No leader found.")
     return leader
 
 
-def _pass_on(captured: Captured, address: str, to: str) -> None:
+def _transfer_leadership(captured: Captured, address: str, to: str) -> None:
     """Has the leader at `address` transfer the lead; returns when `to` leads."""
     _post(Connected.of(captured).connection, address, "/v3/maintenance/transfer-leadership", {"targetID": to})
 
 
-def _anywhere(captured: Captured, path: str, body: Json) -> Json:
+def _post_to_any_member(captured: Captured, path: str, body: Json) -> Json:
     """The answer of the first member that gives one."""
     first: EngineError | None = None
-    for place in _places(captured):
+    for place in _member_addresses(captured):
         try:
             return _post(Connected.of(captured).connection, place, path, body)
         except EngineError as error:
@@ -229,21 +230,21 @@ def _anywhere(captured: Captured, path: str, body: Json) -> Json:
     raise first
 
 
-def _listed(captured: Captured) -> Json:
+def _list_members(captured: Captured) -> Json:
     """The members as a majority knows them; before etcd 3.5, as one member knows them."""
     try:
-        return _anywhere(captured, "/v3/cluster/member/list", {"linearizable": True})
+        return _post_to_any_member(captured, "/v3/cluster/member/list", {"linearizable": True})
     except EngineError as error:
         if "unknown field" not in str(error):
             raise
-        return _anywhere(captured, "/v3/cluster/member/list", {})
+        return _post_to_any_member(captured, "/v3/cluster/member/list", {})
 
 
 def _post(connection: Connection, place: str, path: str, body: Json) -> Json:
-    """`place` is host:port or an URL. Raises Unreachable, or EngineError with etcd's own words."""
+    """Sends a request to etcd at a host:port or URL. Raises Unreachable, or EngineError with etcd's message."""
     import httpx  # not above: hosts without etcd may have no httpx
 
-    from engine.stores.etcd.protocol import describe  # not above: bare remote hosts have no orjson
+    from engine.stores.etcd.protocol import describe_error  # not above: bare remote hosts have no orjson
 
     url = place if "://" in place else f"{'https' if connection.tls else 'http'}://{place}"
     user, password = connection.login()
@@ -253,7 +254,9 @@ def _post(connection: Connection, place: str, path: str, body: Json) -> Json:
             if user:
                 login = client.post(f"{url}/v3/auth/authenticate", json={"name": user, "password": password})
                 if login.status_code != httpx.codes.OK:
-                    raise EngineError(f"etcd at {place} says: {describe(login.status_code, login.content)}.")
+                    raise EngineError(
+                        f"etcd at {place} says: {describe_error(login.status_code, login.content)}."
+                    )
                 client.headers["Authorization"] = login.json()["token"]
             answer = client.post(f"{url}{path}", json=body)
             data = answer.json()
@@ -262,9 +265,9 @@ def _post(connection: Connection, place: str, path: str, body: Json) -> Json:
         why = reason(cause) if isinstance(cause, OSError) else str(error) or "no answer in time"
         raise Unreachable(f"etcd at {place} can't be queried: {why}.", "Start it and try again.") from None
     if answer.status_code != httpx.codes.OK or not isinstance(data, dict):
-        raise EngineError(f"etcd at {place} says: {_words(data)}.")
+        raise EngineError(f"etcd at {place} says: {_error_message(data)}.")
     return data
 
 
-def _words(data: Any) -> str:
+def _error_message(data: Any) -> str:
     return str(data.get("message") or data.get("error")) if isinstance(data, dict) else str(data)

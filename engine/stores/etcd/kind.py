@@ -14,7 +14,7 @@ from engine.kinds.shared.safeguards import current_reads, longer_timeouts
 
 
 def election(timeout: int | None = None) -> Failover:
-    """Allows for two elections, each after up to twice the `timeout` in milliseconds."""
+    """Returns the expected failover time: two elections, each after up to twice `timeout` (milliseconds)."""
     return Failover.by(4 * (timeout or 1000) / 1000 + 1, "etcd's --election-timeout", timeout)
 
 

@@ -2,7 +2,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar
 
-from engine.lab.health import healthy
+from engine.lab.health import is_healthy
 from engine.lab.links import Door
 from engine.lab.programs import Program
 from engine.lab.server import Server
@@ -35,7 +35,7 @@ class Etcd(System):
         return nodes
 
     def ready(self, cluster: ClusterServers) -> bool:
-        return all(healthy(f"http://{node.address}/health") for node in cluster.nodes)
+        return all(is_healthy(f"http://{node.address}/health") for node in cluster.nodes)
 
 
 def _flags(site: Site, name: str, own: Door, peers: Mapping[str, Door]) -> list[str]:

@@ -12,7 +12,7 @@ from engine.parameters import param
 from engine.probes import GOOD, MARK, Leads, Probe, Reading, Session, View, nodes_param, unanswered
 from engine.records.samples import Status
 from engine.stores.etcd.kind import election
-from engine.stores.etcd.protocol import NOT_ETCD, OF_LEARNER, STATUS, describe, etcd_client
+from engine.stores.etcd.protocol import NOT_ETCD, OF_LEARNER, STATUS, describe_error, etcd_client
 from engine.stores.etcd.protocol import Etcd as Client
 from engine.target import Node
 from engine.target.connection import Connection
@@ -77,13 +77,13 @@ class _Session(Session, Leads):
         if answer.status != 200 and OF_LEARNER.encode() in answer.body:
             return Reading(False, "it is a learner", Status.STANDBY)
         if answer.status != 200:
-            return Reading(False, describe(answer.status, answer.body))
+            return Reading(False, describe_error(answer.status, answer.body))
         return GOOD if answer.body.startswith(b"{") else Reading(False, NOT_ETCD)
 
     async def view(self) -> View:
         answer = await self.pool.exchange(self.status)
         if answer.status != 200:
-            raise Lost(describe(answer.status, answer.body))
+            raise Lost(describe_error(answer.status, answer.body))
         try:
             data = orjson.loads(answer.body)
             leader = str(data.get("leader", "0"))
@@ -103,20 +103,22 @@ class _Session(Session, Leads):
             return ""
 
     async def failover(self) -> Failover | None:
-        """The API does not report the timeout."""
+        """Returns the expected failover time from the start settings, since the API does not report it."""
         from engine.drivers.server_settings import start_settings  # not above: a prober needs no drivers
 
-        return election(await asyncio.to_thread(start_settings.number, self.node, "election.timeout"))
+        return election(await asyncio.to_thread(start_settings.read_number, self.node, "election.timeout"))
 
     async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
         from engine.drivers.server_settings import start_settings  # not above: a prober needs no drivers
 
         for name, default in _DEFAULTS.items():
             pattern = name.replace("-", ".")  # a variable has an underscore
-            yield {name: await asyncio.to_thread(start_settings.number, self.node, pattern, default)}
+            yield {name: await asyncio.to_thread(start_settings.read_number, self.node, pattern, default)}
         version = await self.version()
         is_default = not version.startswith("etcd 3.4.") if version else None
-        yield {"pre-vote": await asyncio.to_thread(start_settings.switch, self.node, "pre.vote", is_default)}
+        yield {
+            "pre-vote": await asyncio.to_thread(start_settings.read_switch, self.node, "pre.vote", is_default)
+        }
 
     async def close(self) -> None:
         await self.pool.close()

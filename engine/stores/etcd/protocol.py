@@ -36,12 +36,13 @@ class Etcd(Http):
     _logging_in: asyncio.Lock = field(default_factory=asyncio.Lock, init=False)
 
     async def exchange(self, data: bytes, *, head: bool = False, skim: Skim | None = None) -> Response:
+        """Sends a request with the login token, and logs in again once if the token has expired."""
         if not self.login[0]:
             return await super().exchange(data, head=head, skim=skim)
         token = self._token or await self._log_in(b"")
-        answer = await super().exchange(_signed(data, token), head=head, skim=skim)
+        answer = await super().exchange(_add_token(data, token), head=head, skim=skim)
         if answer.status != 200 and any(text in answer.body for text in OUTDATED):
-            answer = await super().exchange(_signed(data, await self._log_in(token)), head=head, skim=skim)
+            answer = await super().exchange(_add_token(data, await self._log_in(token)), head=head, skim=skim)
         return answer
 
     async def post(self, path: str) -> Json:
@@ -53,11 +54,11 @@ class Etcd(Http):
             raise Lost(NOT_ETCD) from None
 
     async def is_learner(self) -> bool:
-        """Raises WireError."""
+        """Returns whether this member is a non-voting learner. Raises WireError."""
         return bool((await self.post(STATUS)).get("isLearner"))
 
     async def _log_in(self, old: bytes) -> bytes:
-        """A token other than `old`, which counts no more. Raises NotConnected: the request was not sent."""
+        """Returns a login token that replaces the expired `old` one. Raises NotConnected."""
         user, password = self.login
         body = orjson.dumps({"name": user, "password": password})
         try:
@@ -68,7 +69,7 @@ class Etcd(Http):
                     if answer.status != 200 and OF_LEARNER.encode() in answer.body:
                         return b""  # a learner takes no login, and tells its status without one
                     if answer.status != 200:
-                        raise NotConnected(describe(answer.status, answer.body))
+                        raise NotConnected(describe_error(answer.status, answer.body))
                     self._token = str(orjson.loads(answer.body)["token"]).encode()
                 return self._token
         except (Lost, asyncio.CancelledError) as error:
@@ -77,12 +78,12 @@ class Etcd(Http):
             raise NotConnected(NOT_ETCD) from None
 
 
-def _signed(data: bytes, token: bytes) -> bytes:
+def _add_token(data: bytes, token: bytes) -> bytes:
     line, _, rest = data.partition(b"\r\n")
     return b"%s\r\nAuthorization: %s\r\n%s" % (line, token, rest)
 
 
-def describe(status: int, body: bytes) -> str:
+def describe_error(status: int, body: bytes) -> str:
     """An answer other than 200 in etcd's own words, with what to do about it where that is known."""
     message = error_of(body, {})
     for part, advice in ADVICE.items():

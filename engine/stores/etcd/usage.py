@@ -5,7 +5,7 @@ import orjson
 
 from engine.clients.usage.asking import refused_by
 from engine.clients.usage.reader import Reader, Usage, words_of
-from engine.stores.etcd.protocol import describe, etcd_client
+from engine.stores.etcd.protocol import describe_error, etcd_client
 from engine.target import Node
 from engine.wire import Lost
 
@@ -20,7 +20,7 @@ class EtcdReader(Reader[None]):
         if answer.status == 403:
             raise refused_by(node, "the user has no permission for the prefix chaosboard/")
         if answer.status != 200:
-            raise Lost(describe(answer.status, answer.body))
+            raise Lost(describe_error(answer.status, answer.body))
 
     def usage(self, answers: Mapping[str, None]) -> Usage:
         if self.read_from() == "replicas":

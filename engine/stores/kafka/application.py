@@ -71,7 +71,7 @@ class _Producer(Session):
         logging.getLogger("aiokafka").setLevel(logging.CRITICAL)  # it logs each attempt that fails
         producer = AIOKafkaProducer(**self.options)
         advertised = producer.client.cluster.broker_metadata
-        producer.client.cluster.broker_metadata = lambda number: self._reachable(advertised(number))
+        producer.client.cluster.broker_metadata = lambda number: self._with_node_address(advertised(number))
         try:
             await producer.start()
         except BaseException:
@@ -79,7 +79,7 @@ class _Producer(Session):
             raise
         return producer
 
-    def _reachable(self, broker: Any) -> Any:
+    def _with_node_address(self, broker: Any) -> Any:
         """Returns the broker with its node's address, since it may advertise one that works only in its network."""
         if broker is None or not (known := self.dataset.address_of(broker.nodeId)):
             return broker

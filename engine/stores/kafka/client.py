@@ -120,7 +120,7 @@ class _Dataset(Dataset):
         return await self._replicas().open(node)
 
     async def prepare(self) -> None:
-        await self._administer(self._create)
+        await self._administer(self._create_topic)
 
     def data_place(self) -> DataPlace:
         address = self.target.nodes[0].address
@@ -137,7 +137,7 @@ class _Dataset(Dataset):
     async def _administer(
         self, act: Callable[[kafka_broker.Broker, kafka_broker.Metadata], Awaitable[None]]
     ) -> None:
-        """A cluster with ZooKeeper takes these requests only at its controller."""
+        """Runs `act` at the controller, the only broker that takes admin requests under ZooKeeper."""
         with kafka_cluster(self.target.nodes) as cluster:
             try:
                 known = await cluster.metadata(None, next(self.attempts) % len(cluster.nodes))
@@ -149,8 +149,8 @@ class _Dataset(Dataset):
                     str(error)
                 ) from None
 
-    async def _create(self, broker: kafka_broker.Broker, known: kafka_broker.Metadata) -> None:
-        """A topic has no place for a mark. So those of earlier runs are deleted only by their runs' records."""
+    async def _create_topic(self, broker: kafka_broker.Broker, known: kafka_broker.Metadata) -> None:
+        """Creates the run's topic. Old ones are deleted only through undo records, as topics carry no mark."""
         from aiokafka.protocol.admin import CreateTopicsRequest
 
         client = self.client
@@ -208,7 +208,7 @@ class _Session(Session):
                 self.asked = self.dataset.target.nodes[node].name
                 self.known = await self.cluster.metadata([self.dataset.topic], node)
             if self.last and await self._is_gone(self.known):
-                self._forget()
+                self._forget_leader()
                 raise Gone("topic")
             partitions = self.known.partitions(self.dataset.topic)
             if self.dataset.partition >= len(partitions):
@@ -219,16 +219,16 @@ class _Session(Session):
                 self._note_leader(partition)
                 return Answer(await OPERATIONS[call.f](self, leader, partition, call.value))
         except WireError as error:
-            self._forget()
+            self._forget_leader()
             raise (Unknown if self.sent and not self._is_refusal(error) else Failed)(str(error)) from None
         except asyncio.CancelledError:
-            self._forget()
+            self._forget_leader()
             if self.sent:
                 raise
             raise Failed("no answer in time") from None
 
     async def _is_gone(self, known: kafka_broker.Metadata) -> bool:
-        """One broker may have outdated metadata, so all live ones must agree."""
+        """Returns whether all live brokers agree that the topic is gone. One alone may be out of date."""
         topic = self.dataset.topic
         if topic in known.topics or not known.brokers:
             return False
@@ -239,7 +239,7 @@ class _Session(Session):
         return True
 
     def _note_leader(self, partition: kafka_broker.Partition) -> None:
-        """A broker that is not a node of the service is named by its address."""
+        """Records which node leads the partition, or its address if it is not a node of the service."""
         route = self.cluster.routes.get(partition.leader)
         if route in self.cluster.nodes:
             self.asked = self.dataset.target.nodes[self.cluster.nodes.index(route)].name
@@ -254,7 +254,7 @@ class _Session(Session):
             )
         return isinstance(error, NotSent)
 
-    def _forget(self) -> None:
+    def _forget_leader(self) -> None:
         self.known = None
         self.place.failed()
 
@@ -287,9 +287,11 @@ class _Session(Session):
     async def drain(
         self, leader: kafka_broker.Broker, partition: kafka_broker.Partition, _: None
     ) -> list[int]:
-        """From the start: after a truncation, new records may have offsets that the position has passed."""
+        """Returns all undelivered records. It rereads the whole log, since a truncation reuses offsets."""
         dataset = self.dataset
-        entries = [entry for entry in await self._whole(leader, partition) if entry not in dataset.delivered]
+        entries = [
+            entry for entry in await self._read_whole_log(leader, partition) if entry not in dataset.delivered
+        ]
         dataset.delivered.update(entries)
         dataset.fetched.clear()
         return [number for _, number in entries]
@@ -297,10 +299,12 @@ class _Session(Session):
     async def read(
         self, leader: kafka_broker.Broker, partition: kafka_broker.Partition, _: None
     ) -> list[int]:
-        return sorted(number for _, number in await self._whole(leader, partition))
+        return sorted(number for _, number in await self._read_whole_log(leader, partition))
 
-    async def _whole(self, leader: kafka_broker.Broker, partition: kafka_broker.Partition) -> list[Entry]:
-        """Up to a record of its own. A deposed leader answers reads, but its replicas acknowledge nothing."""
+    async def _read_whole_log(
+        self, leader: kafka_broker.Broker, partition: kafka_broker.Partition
+    ) -> list[Entry]:
+        """Reads the log up to a marker that it appends first. A deposed leader can't get that acknowledged."""
         return _entries(
             await records.read(leader, partition, 0, await records.append(leader, partition, b"end"))
         )
@@ -310,7 +314,7 @@ class _Session(Session):
 
 
 def _entries(found: list[Any]) -> list[Entry]:
-    """Without the records of the probe and of last reads."""
+    """Returns (offset, number) of the workload's records, without the probe's records and end markers."""
     return [(record.offset, int(record.value)) for record in found if (record.value or b"").isdigit()]
 
 

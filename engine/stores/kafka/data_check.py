@@ -28,13 +28,13 @@ def why_not_valid(query: str) -> str:
 
 
 async def read(effect: Effect, service: Target, since: float) -> list[Any]:
-    """Key, value and headers of each record."""
+    """Returns the key, value and headers of each recent record of the effect's topic."""
     extras.need("kafka")
     topic = effect.query.strip()
     with kafka_cluster(service.for_clients().nodes) as cluster:
         try:
-            known, entries = await _agreed(cluster, topic), list[Any]()
-            for partition, (start, end) in (await _ranges(cluster, known, topic, since)).items():
+            known, entries = await _majority_metadata(cluster, topic), list[Any]()
+            for partition, (start, end) in (await _offset_ranges(cluster, known, topic, since)).items():
                 async with cluster.leader(partition, known) as leader:
                     entries += map(_entry, await records.read(leader, partition, start, end))
         except WireError as error:
@@ -42,8 +42,8 @@ async def read(effect: Effect, service: Target, since: float) -> list[Any]:
     return entries
 
 
-async def _agreed(cluster: wire_cluster.Cluster, topic: str) -> broker.Metadata:
-    """What most nodes say. One that is cut off still names itself as the leader, and lacks the newest records."""
+async def _majority_metadata(cluster: wire_cluster.Cluster, topic: str) -> broker.Metadata:
+    """Returns the metadata that most nodes report. One that is cut off still names itself as the leader."""
     asked = [asyncio.create_task(cluster.metadata([topic], i)) for i in range(len(cluster.nodes))[:MAX_ASKED]]
     try:
         waiting, answers = set(asked), list[broker.Metadata]()
@@ -62,10 +62,10 @@ async def _agreed(cluster: wire_cluster.Cluster, topic: str) -> broker.Metadata:
     return max(answers, key=lambda known: votes[tuple(known.topics.get(topic, ()))])
 
 
-async def _ranges(
+async def _offset_ranges(
     cluster: wire_cluster.Cluster, known: broker.Metadata, topic: str, since: float
 ) -> dict[broker.Partition, tuple[int, int]]:
-    """The offsets between which the passes from the time `since` on can have arrived."""
+    """Maps each partition to the offsets between which records written after `since` can lie."""
     partitions = known.partitions(topic)
     begin = max(round((since - CLOCK_SKEW) * 1000), 0)
     ends, firsts, recent = [

@@ -17,7 +17,7 @@ from engine.stores.kafka.controllers import read_quorum
 
 KIND = "kafka"
 TAKES_DOWN = FaultTrait.ABSENT  # unlike a rolling restart, such a fault has all its nodes down at once
-FAILOVER = kinds.of(KIND).failover.seconds  # that a sound cluster may need to replace a broker
+FAILOVER = kinds.facts_of(KIND).failover.seconds  # that a sound cluster may need to replace a broker
 ENOUGH = 3  # replicas or controllers, to outlast the loss of one
 LOST_QUORUM = "Lost quorum"
 STOPPED_GROUP = "Consumer group stopped"
@@ -94,7 +94,7 @@ class Outage:
         return not lost or 2 * len(lost) < self._voters
 
     def lost_quorum(self) -> Weakness | None:
-        """Returns None if all brokers were down, since no placement of the controllers helps then."""
+        """Returns the finding that the controllers lost their quorum, or None, as when all brokers were down."""
         if self.has_quorum or self._are_all_down:
             return None
         lost = sorted(self.down.intersection(self.controllers))
@@ -123,7 +123,7 @@ class Outage:
         return len(replicas - self.down) >= min(int(group["min_in_sync"]), len(replicas))
 
     def lost_offsets(self) -> Weakness | None:
-        """Returns None after an outage so short that more replicas would not have shortened it."""
+        """Returns the finding that a group stopped for lack of offset replicas, or None, as in a short outage."""
         if self._are_all_down or _end_of(self.fault) - self.fault.injected_at <= FAILOVER:
             return None
         stopped = [group for group in self.groups if not self.can_commit(group) and self.stop_of(group)]
@@ -135,9 +135,11 @@ class Outage:
         if set(replicas) - self.down:
             cause += f", and a commit needs {min(needed, len(replicas))} in sync"
         sentences = f"{self.lag_sentence(stopped)}. {cause}"
-        return Weakness("stopped-group", self.service, STOPPED_GROUP, sentences, self._fix(replicas, needed))
+        return Weakness(
+            "stopped-group", self.service, STOPPED_GROUP, sentences, self._advise_on_offsets(replicas, needed)
+        )
 
-    def _fix(self, replicas: Sequence[str], needed: int) -> str:
+    def _advise_on_offsets(self, replicas: Sequence[str], needed: int) -> str:
         if len(replicas) < ENOUGH:
             fix = f"Give each partition of `{kafka_names.OFFSETS}` three replicas, with `kafka-reassign-partitions.sh`."
             if low := [
@@ -164,7 +166,7 @@ def outages(result: Result) -> Iterator[Outage]:
 
 
 def find_weakness(result: Result) -> Weakness | None:
-    """A lost quorum comes first, since no other broker can take over without one."""
+    """Returns the weakness that stopped Kafka, if any. A lost quorum comes first, as it prevents any failover."""
     of_quorum = (outage.lost_quorum() for outage in outages(result))
     of_offsets = (outage.lost_offsets() for outage in outages(result))
     return next(filter(None, (*of_quorum, *of_offsets)), None)
@@ -185,7 +187,7 @@ def clears_consumers(result: Result, fault: Fault) -> bool:
 
 
 def advise_on_dead_consumer(result: Result, fault: Fault) -> str:
-    """Returns "" unless a group stopped. The consumer's settings can't be read, so they are something to check."""
+    """Returns the consumer timeouts to check if a group stopped, or "". They can't be read from here."""
     if not describe_lag(result, fault):
         return ""
     return (

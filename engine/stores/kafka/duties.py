@@ -20,9 +20,11 @@ class _Answer(NamedTuple):
 
 
 async def read(service: Target, timeout: float) -> dict[str, str]:
-    """See `engine.inspection.duties.holders`. A group is missing while its coordinator is down."""
+    """Maps each group's coordinator and each partition's leader to its node. Omits a coordinator that is down."""
     extras.need("kafka")
-    answers = [*filter(None, await asyncio.gather(*(_ask(node, timeout) for node in service.nodes)))]
+    answers = [
+        *filter(None, await asyncio.gather(*(_ask_for_groups(node, timeout) for node in service.nodes)))
+    ]
     if not answers:
         return {}
     coordinators = dict(sorted((group, answer.node) for answer in answers for group in answer.groups))
@@ -41,13 +43,13 @@ async def read(service: Target, timeout: float) -> dict[str, str]:
     return holders
 
 
-async def _ask(node: Node, timeout: float) -> _Answer | None:
+async def _ask_for_groups(node: Node, timeout: float) -> _Answer | None:
     answer = None
     with suppress(WireError, TimeoutError), kafka_cluster([node]) as cluster:
         async with asyncio.timeout(timeout):
             if (number := await cluster.id_at(cluster.nodes[0])) is not None:
                 answer = _Answer(node.name, number, [])  # it still leads partitions if it lists no groups
-                answer.groups.extend(await groups.listed(cluster, await cluster.metadata([]), number))
+                answer.groups.extend(await groups.list_groups(cluster, await cluster.metadata([]), number))
     return answer
 
 

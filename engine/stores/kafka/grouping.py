@@ -23,12 +23,12 @@ async def regroup(kind: str, ports: list[Port]) -> list[Port]:
             clusters.setdefault(spoken.cluster, []).append((endpoint, spoken))
     open_ended = (found for found in clusters.values() if not any(e.selector for e, _ in found))
     taken = {endpoint.address for endpoint, _ in ports}
-    added = await asyncio.gather(*map(_others, open_ended))
+    added = await asyncio.gather(*map(_find_missing_brokers, open_ended))
     return [*ports, *(port for found in added for port in found if port[0].address not in taken)]
 
 
-async def _others(found: list[Port]) -> list[Port]:
-    """None if a broker that was found can't be told from the others: it might be listed twice."""
+async def _find_missing_brokers(found: list[Port]) -> list[Port]:
+    """Returns the cluster's undiscovered brokers, or none if a found one can't be identified among them."""
     first, spoken = found[0]
     members = {(e.group, e.member): (e, own) for e, own in reversed(found)}.values()
     ids, brokers = set(), dict[int, str]()

@@ -41,7 +41,7 @@ _ENOUGH_IN_SYNC = (
 
 
 def session_timeout(milliseconds: float | None = None) -> Failover:
-    """A killed controller is replaced first, and its successor then waits for a whole session."""
+    """Returns the expected failover time: a controller's election, and then one whole broker session."""
     return Failover.by(1.125 * (milliseconds or 9000) / 1000 + 7, "broker.session.timeout.ms", milliseconds)
 
 
@@ -147,7 +147,7 @@ class Kafka(Kind):
     stores = {"kafka": "engine.stores.kafka.data_check:read"}
 
     def read_url(self, url: Url) -> tuple[Json, dict[str, str]]:
-        """The path is a topic."""
+        """Reads the connection settings from a URL, whose path names a topic."""
         given, rest = super().read_url(url)
         if topic := given.pop("database"):
             given["options"].setdefault("topic", topic)

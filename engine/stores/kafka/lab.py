@@ -83,14 +83,14 @@ class Kafka(System):
             for host, ports in zip(site.hosts, site.ports(9092, 9094, 9093), strict=True)
         ]
         password = secrets.token_hex(12) if self.secure else ""
-        security = _security(site, password) if self.secure else {}
+        security = _set_up_security(site, password) if self.secure else {}
         files = [site.directory / f"{name}.properties" for name in self.names]
         for number, (name, file) in enumerate(zip(self.names, files, strict=True), 1):
             settings = self._settings(number, rows) | security | self.settings
             settings["log.dirs"] = site.fresh(f"{name}.data")
             file.touch(0o600)
             file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
-        _format(files, password)
+        _format_storage(files, password)
         return [
             Server(
                 name,
@@ -105,7 +105,7 @@ class Kafka(System):
         ]
 
     def _settings(self, number: int, rows: list[Listeners]) -> Json:
-        """A node listens behind its doors, and advertises the doors."""
+        """Returns one broker's settings. It listens behind its link proxies, and advertises their addresses."""
         own = {name.upper(): door for name, door in rows[number - 1]._asdict().items()}
         protocol, replicas = "SASL_SSL" if self.secure else "PLAINTEXT", min(self.nodes, 3)
         return {
@@ -135,9 +135,9 @@ class Kafka(System):
         return {"tls": True, "ca": str(ca), "user": USER, "password": f"file:{password}"}
 
     def ready(self, cluster: ClusterServers) -> bool:
-        return all(self._serves(node) for node in cluster.nodes)
+        return all(self._is_in_sync(node) for node in cluster.nodes)
 
-    def _serves(self, node: Server) -> bool:
+    def _is_in_sync(self, node: Server) -> bool:
         """Whether it knows all brokers, and all replicas are in sync. The port of peers needs no login."""
 
         async def ask() -> bool:
@@ -161,7 +161,7 @@ def java(main: str, *arguments: str, heap: int = 128 << 20) -> tuple[str, ...]:
     return (JAVA.get(), f"-Xmx{heap >> 20}m", *FLAGS, "-cp", str(jars), main, *arguments)
 
 
-def _format(files: list[Path], password: str) -> None:
+def _format_storage(files: list[Path], password: str) -> None:
     users = [
         f"--add-scram={name}=[name={USER},password={password}]"
         for name in kafka_broker.MECHANISMS[:2]
@@ -172,7 +172,8 @@ def _format(files: list[Path], password: str) -> None:
         list(pool.map(lambda file: programs.run(*command, f"--config={file}"), files))
 
 
-def _security(site: Site, password: str) -> Json:
+def _set_up_security(site: Site, password: str) -> Json:
+    """Writes a certificate and a password file, and returns the broker settings for TLS and SASL."""
     certificate, store, secret = (site.clear(name) for name in (CERTIFICATE_FILE, "lab.pem", PASSWORD_FILE))
     self_signed.write(certificate, store, "kafka", [*site.hosts, "127.0.0.1"])
     store.write_bytes(store.read_bytes() + certificate.read_bytes())

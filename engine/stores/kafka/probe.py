@@ -17,10 +17,10 @@ from engine.probes import (
     Reading,
     Session,
     View,
-    identity,
     nodes_param,
+    normalize_address,
     unanswered,
-    untested,
+    untested_reading,
 )
 from engine.runtime import extras
 from engine.stores.kafka import names as kafka_names
@@ -111,18 +111,18 @@ class _Session(Session, Leads):
     async def look(self) -> Reading:
         try:
             if self.probe.check == "lag":
-                return await self._lag()
+                return await self._check_lag()
             if self.probe.check == "metadata":
                 await self.client.metadata([])
             else:
-                await self._partitions(await self.topics.metadata())
+                await self._check_partitions(await self.topics.metadata())
         except (kafka_broker.ServerError, kafka_broker.LoginError) as error:
             return Reading(False, str(error))
         except WireError as error:
             return unanswered(error)
         return GOOD
 
-    async def _partitions(self, known: kafka_broker.Metadata) -> None:
+    async def _check_partitions(self, known: kafka_broker.Metadata) -> None:
         if tested := known.topics.get(self.topics.tested):
             await self._write(tested[0], known)
         if self.topics.named:
@@ -133,7 +133,7 @@ class _Session(Session, Leads):
                 await leader.metadata([])
 
     async def _write(self, partition: kafka_broker.Partition, known: kafka_broker.Metadata) -> None:
-        """The record is dated back, so that checks don't make the topic of a killed run look used."""
+        """Appends a check record. It is backdated, so that the topic of a killed run does not look used."""
         async with self.client.leader(partition, known) as leader:
             try:
                 await records.append(leader, partition, b"check", at=round((time.time() - IDLE) * 1000))
@@ -145,30 +145,34 @@ class _Session(Session, Leads):
                     raise
         self.written = partition.topic
 
-    async def _lag(self) -> Reading:
+    async def _check_lag(self) -> Reading:
         group, most = self.probe.group, self.probe.max_lag
         known = await self.client.metadata([])
         broker, self.coordinator = self.coordinator, None
-        if broker is None and (broker := await groups.coordinator(self.client, known, group)) is None:
-            return untested(f"there is no group {group}, or the Kafka user is not allowed to describe it")
-        committed = await groups.committed(self.client, known, broker, group)
+        if broker is None and (broker := await groups.find_coordinator(self.client, known, group)) is None:
+            return untested_reading(
+                f"there is no group {group}, or the Kafka user is not allowed to describe it"
+            )
+        committed = await groups.fetch_committed_offsets(self.client, known, broker, group)
         async with self.client.broker(broker, known) as coordinator:
             known = await coordinator.metadata(groups.topics_in(committed, self.probe.topic))
         lag = await groups.lag(self.client, known, committed, self.probe.topic)
         self.coordinator = broker
         if lag is None:
-            return untested(f"group {group} has committed no offset")
+            return untested_reading(f"group {group} has committed no offset")
         return GOOD if lag <= most else Reading(False, f"group {group} is more than {most:,} records behind")
 
     async def view(self) -> View:
-        """By the advertised addresses."""
+        """Returns this broker and the leader by their advertised addresses, and whether it is in sync."""
         named = self.topics.named
         known = await (self.client.metadata([named]) if named else self.topics.metadata())
         if not self.me and (number := await self.client.id_at(self.client.nodes[0])) in known.brokers:
-            self.me = identity(known.brokers[number])
+            self.me = normalize_address(known.brokers[number])
         leader = self._leader(known)
-        view = View(self.me or identity(self.node.address), leader and identity(leader))
-        number = next((each for each, address in known.brokers.items() if identity(address) == self.me), None)
+        view = View(self.me or normalize_address(self.node.address), leader and normalize_address(leader))
+        number = next(
+            (each for each, address in known.brokers.items() if normalize_address(address) == self.me), None
+        )
         if number is None:
             return view
         partitions = known.topics.get(named, ())
@@ -192,19 +196,21 @@ class _Session(Session, Leads):
         return (await self.client.metadata([])).cluster
 
     async def advertised(self) -> list[str]:
-        """Also those of the other listeners, where the user may read them: an application may use any."""
+        """Returns all brokers' addresses, with every client listener that the user may read."""
         known, addresses = await self.client.metadata([]), list[str]()
 
         async def add_listeners(number: int) -> None:
             with suppress(WireError, TimeoutError):
                 async with asyncio.timeout(LISTENERS_TIMEOUT), self.client.broker(number, known) as broker:
-                    addresses.extend(_for_clients(await broker.settings(number, LISTENERS, CONTROLLERS)))
+                    addresses.extend(
+                        _client_listener_addresses(await broker.settings(number, LISTENERS, CONTROLLERS))
+                    )
 
         await asyncio.gather(*map(add_listeners, known.brokers))
         return [*known.brokers.values(), *sorted(addresses)]
 
     async def failover(self) -> Failover | None:
-        """Only a node that is also a controller has the setting that counts."""
+        """Returns the expected failover time, or None unless the node is a controller, whose setting counts."""
         known, node = await self.client.metadata([]), self.client.nodes[0]
         if len(known.brokers) == 1:
             return NO_FAILOVER
@@ -234,7 +240,7 @@ class _Session(Session, Leads):
         self.client.close()
 
 
-def _for_clients(settings: dict[str, str]) -> list[str]:
+def _client_listener_addresses(settings: dict[str, str]) -> list[str]:
     controllers = (settings.get(CONTROLLERS) or "").upper().replace(",", " ").split()
     listeners = re.findall(r"([\w-]+)://([^,\s]+:\d+)", settings.get(LISTENERS) or "")
     return [address for name, address in listeners if name.upper() not in controllers]

@@ -19,7 +19,7 @@ NOT_AVAILABLE = 78  # the offset is in a follower's log, but above its high wate
 
 
 @contextmanager
-def _connected(*nodes: Node) -> Iterator[wire_cluster.Cluster]:
+def _open_cluster(*nodes: Node) -> Iterator[wire_cluster.Cluster]:
     try:
         with kafka_cluster(nodes) as cluster:
             yield cluster
@@ -37,19 +37,20 @@ class Replicas:
     attempt: int  # chooses the node that is asked for the metadata
 
     async def leader(self) -> list[str]:
-        """Empty if the leader is not a node of the service."""
+        """Returns the name of the partition's leader in a list, or [] if it is not a node of the service."""
         partition, _ = await self._look_up()
         return [name for name, number in self.ids.items() if number == partition.leader]
 
     async def holders(self) -> list[str]:
+        """Returns the nodes that have a replica of the partition, or whose broker id is unknown."""
         partition, _ = await self._look_up()
         names = [node.name for node in self.target.nodes]
         return [name for name in names if name not in self.ids or self.ids[name] in partition.replicas]
 
     async def open(self, node: str) -> Session:
-        """Raises Behind while the node is not among the replicas in sync."""
+        """Returns a session that reads one node's own log. Raises Behind while that node is out of sync."""
         partition, known = await self._look_up()
-        with _connected(self.target.node(node)) as cluster:
+        with _open_cluster(self.target.node(node)) as cluster:
             async with cluster.at(cluster.nodes[0]) as broker:
                 if not broker.serves_as_follower:
                     raise Unsupported("reading from a follower needs Kafka 2.4 or later")
@@ -57,7 +58,7 @@ class Replicas:
             raise Failed("it does not report its broker ID")
         if self.ids[node] not in partition.in_sync:
             raise Behind("it is not an in-sync replica")
-        with _connected(*self.target.nodes) as cluster:
+        with _open_cluster(*self.target.nodes) as cluster:
             async with cluster.leader(partition, known) as leader:
                 # The high watermark would not do: with acks=1, acknowledged records may lie beyond it.
                 end = await records.append(leader, partition, b"end", acks=1)
@@ -66,12 +67,12 @@ class Replicas:
     async def _look_up(self) -> tuple[kafka_broker.Partition, kafka_broker.Metadata]:
         nodes = self.target.nodes
         await asyncio.gather(*(self._identify(node) for node in nodes if node.name not in self.ids))
-        with _connected(nodes[self.attempt % len(nodes)]) as cluster:
+        with _open_cluster(nodes[self.attempt % len(nodes)]) as cluster:
             known = await cluster.metadata([self.topic])
             return known.partitions(self.topic)[0], known
 
     async def _identify(self, node: Node) -> None:
-        with suppress(Failed, TimeoutError), _connected(node) as cluster:
+        with suppress(Failed, TimeoutError), _open_cluster(node) as cluster:
             async with asyncio.timeout(ID_TIMEOUT):
                 if (number := await cluster.id_at(cluster.nodes[0])) is not None:
                     self.ids[node.name] = number
@@ -87,7 +88,7 @@ class _Log(Session):
 
     async def call(self, call: Call) -> Answer:
         self.asked = self.node.name
-        with _connected(self.node) as cluster:
+        with _open_cluster(self.node) as cluster:
             async with cluster.at(cluster.nodes[0]) as broker:
                 try:
                     found = await records.read(broker, self.partition, 0, self.end)
@@ -100,4 +101,4 @@ class _Log(Session):
         return Answer(sorted(int(record.value) for record in found if (record.value or b"").isdigit()))
 
     async def close(self) -> None:
-        """Each read closes its own connection."""
+        """Does nothing, since each read closes its own connection."""

@@ -37,15 +37,15 @@ class Topics:
     _trusted_until: float = 0.0
 
     async def metadata(self) -> broker.Metadata:
-        """Has `tested` and `named`, where they exist."""
+        """Returns metadata that includes the workload's topic and the named one, if they exist."""
         if time.monotonic() >= self._next_listing:
-            return await self._list()
+            return await self._list_all_topics()
         known = await self.cluster.metadata([topic for topic in (self.tested, self.named) if topic])
         if self.tested not in known.topics:
             self.tested = ""
         return known
 
-    async def _list(self) -> broker.Metadata:
+    async def _list_all_topics(self) -> broker.Metadata:
         began = time.process_time()
         known = await self.cluster.metadata(None)
         pause = max(LISTING_PAUSE, (time.process_time() - began) / LISTING_SHARE)
@@ -54,7 +54,7 @@ class Topics:
         self.out_of_sync = out_of_sync(partition for topic in known.topics.values() for partition in topic)
         newest = max(filter(records.OWN_TOPIC.fullmatch, known.topics.keys() - self._left), default="")
         if newest and (newest != self.tested or time.monotonic() > self._trusted_until):
-            if await self._is_left(known.topics[newest][0], known):
+            if await self._is_abandoned(known.topics[newest][0], known):
                 self._left.add(newest)
                 newest = ""
             self._trusted_until = time.monotonic() + TRUST
@@ -63,7 +63,7 @@ class Topics:
             known.errors.update((await self.cluster.metadata([self.named])).errors)
         return known
 
-    async def _is_left(self, partition: broker.Partition, known: broker.Metadata) -> bool:
+    async def _is_abandoned(self, partition: broker.Partition, known: broker.Metadata) -> bool:
         if (records.age_of(partition.topic) or 0) > IDLE:
             with suppress(WireError):
                 async with self.cluster.leader(partition, known) as leader:

@@ -43,12 +43,14 @@ class KafkaReader(Reader[Facts]):
     def usage(self, answers: Mapping[str, Facts]) -> Usage:
         facts = first(answers)
         acks = {"-1": "all"}.get(given := self.url.get("acks", "all"), given)
-        options, topic = self._copied(facts) if facts and self.like else self._usual(facts)
+        options, topic = (
+            self._options_like_topic(facts) if facts and self.like else self._default_options(facts)
+        )
         if "acks" in self.url:
             return Usage({"acks": acks, **options}, words=words_of([f"`acks={acks}`"], topic))
         return Usage({"acks": acks, **options}, words=f"{USUAL_ACKS}, and {topic}")
 
-    def _copied(self, facts: Facts) -> tuple[Json, str]:
+    def _options_like_topic(self, facts: Facts) -> tuple[Json, str]:
         if self.like not in facts.known.topics:
             raise self.unknown_like(facts)
         replicas = min(len(partition.replicas) for partition in facts.known.topics[self.like])
@@ -68,8 +70,8 @@ class KafkaReader(Reader[Facts]):
             shown.append(f"`{FLUSH}={flush}`")
         return options, self.as_like_has(join(shown))
 
-    def _usual(self, facts: Facts | None) -> tuple[Json, str]:
-        """Kafka's stock default of one replica is for development, so it says nothing of the application."""
+    def _default_options(self, facts: Facts | None) -> tuple[Json, str]:
+        """Returns the test topic's options and their description. Ignores Kafka's stock default of one replica."""
         if facts is None:
             return {}, f"up to {USUAL_REPLICAS} replicas with the cluster's topic defaults"
         default, in_sync = int(facts.settings.get(DEFAULT_REPLICAS, 1)), facts.settings.get(MIN_IN_SYNC)

@@ -83,12 +83,12 @@ class _Session(_DocumentSession):
         self.client: Any = None
 
     async def perform(self, act: Callable[[Operation], Awaitable[Answer]]) -> Answer:
-        async def observed(operation: Operation) -> Answer:
+        async def run_as_current(operation: Operation) -> Answer:
             _OPERATION.set(operation)
             return await act(operation)
 
         self.asked = ""
-        return await super().perform(observed)
+        return await super().perform(run_as_current)
 
     async def _reach(self, preference: str) -> tuple[Any, Hello]:
         if self.client is None:

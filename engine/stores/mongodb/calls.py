@@ -47,20 +47,20 @@ class MongoDb(Protocol):
         return Named(f"{command} {collection}".strip(), "mongodb", command in _WRITES, refusal)
 
     def _refusal(self, fields: bytes, is_whole: bool) -> Refusal:
-        """An error aborts the transaction that its command belongs to."""
+        """Returns how to fail the command. In a transaction, it also aborts that, as a real error would."""
         if not is_whole or _IN_TRANSACTION not in fields:
             return Refusal(self._error(), closes=not is_whole)
         which = b"".join(found for pattern in _TRANSACTION for found in pattern.findall(fields)[-1:])
-        abort = _number(b"abortTransaction", 1) + which + _IN_TRANSACTION + _text(b"$db", b"admin")
-        return Refusal(instead=_message(_ABORT, 0, abort), answers=self._with_error)
+        abort = _bson_int(b"abortTransaction", 1) + which + _IN_TRANSACTION + _bson_string(b"$db", b"admin")
+        return Refusal(instead=_message(_ABORT, 0, abort), answers=self._replace_abort_reply)
 
-    def _with_error(self, data: bytes) -> bytes:
+    def _replace_abort_reply(self, data: bytes) -> bytes:
         return self._error() if data[8:16] == struct.pack("<ii", _ABORT, OP_MSG) else data
 
     def _error(self) -> bytes:
-        fields = b"\x01ok\0" + struct.pack("<d", 0) + _text(b"errmsg", b"operation was interrupted")
+        fields = b"\x01ok\0" + struct.pack("<d", 0) + _bson_string(b"errmsg", b"operation was interrupted")
         return _message(
-            0, self._request, fields + _number(b"code", 11601) + _text(b"codeName", b"Interrupted")
+            0, self._request, fields + _bson_int(b"code", 11601) + _bson_string(b"codeName", b"Interrupted")
         )
 
 
@@ -69,11 +69,11 @@ def _message(request: int, answers: int, fields: bytes) -> bytes:
     return _HEADER.pack(_HEADER.size + len(body), request, answers, OP_MSG) + body
 
 
-def _number(name: bytes, value: int) -> bytes:
+def _bson_int(name: bytes, value: int) -> bytes:
     return b"\x10%s\0" % name + struct.pack("<i", value)
 
 
-def _text(name: bytes, value: bytes) -> bytes:
+def _bson_string(name: bytes, value: bytes) -> bytes:
     return b"\x02%s\0" % name + struct.pack("<i", len(value) + 1) + value + b"\0"
 
 

@@ -97,7 +97,7 @@ class Mongodb(Client):
         return self._as_in(target.connection.options)
 
     def _as_in(self, options: Mapping[str, str]) -> "Mongodb":
-        """With the options of the service's URL for the parameters that are not set."""
+        """Returns a copy whose unset parameters are taken from the options of the service's URL."""
         given = {name: options[key] for key, name in FROM_URL.items() if key in options}
         try:
             return build(Mongodb, given | dump(self))
@@ -182,7 +182,7 @@ class _Dataset(Dataset):
             await self._held.pop().leave()
 
     async def _create(self, operation: Operation) -> Answer:
-        """Also drops the old collections of load processes that died."""
+        """Creates the run's collection, and drops the expired ones of load processes that died."""
         from pymongo.errors import OperationFailure
 
         _, hello = await operation.reach("primary")
@@ -207,7 +207,7 @@ class _Dataset(Dataset):
         return Answer(None)
 
     async def _create_on_shards(self, database: Any) -> None:
-        """The workload runs without this collection if the server refuses to shard it."""
+        """Creates a second collection that spans all shards. If that is refused, it notes why and goes on."""
         from pymongo.errors import OperationFailure
 
         try:
@@ -244,7 +244,7 @@ class _ShardDataset(Dataset):
 
 
 async def _create_marked(database: Any, name: str) -> None:
-    """A collection has no comment, so its mark is the description of a validator that checks nothing."""
+    """Creates a collection with chaosboard's mark, in a validator's description, as it has no comment."""
     from pymongo.errors import OperationFailure
 
     validator = {"$jsonSchema": {"description": marks.mark_for(name)}}
@@ -275,11 +275,11 @@ class _DocumentSession(Session):
         return await self.perform(lambda operation: OPERATIONS[call.f](operation, call))
 
     async def perform(self, act: Callable[[Operation], Awaitable[Answer]]) -> Answer:
-        """Runs in a task of its own: the caller does not wait while a canceled transaction is aborted."""
+        """Runs an operation in its own task, so that a canceled caller need not wait for the abort."""
         operation = Operation(self.documents, self._reach, last=self.last)
         task = asyncio.create_task(operation.run(act))
         self._tasks.add(task)
-        task.add_done_callback(self._ended)
+        task.add_done_callback(self._on_task_done)
         try:
             return await asyncio.shield(task)
         except asyncio.CancelledError:
@@ -292,7 +292,7 @@ class _DocumentSession(Session):
             if operation.node_failed:
                 self._leave_node()
 
-    def _ended(self, task: "asyncio.Task[Answer]") -> None:
+    def _on_task_done(self, task: "asyncio.Task[Answer]") -> None:
         self._tasks.discard(task)
         if not task.cancelled():
             task.exception()  # marks it as seen, or asyncio logs it
@@ -353,11 +353,11 @@ class _LastSession(_Session):
 
     async def call(self, call: Call) -> Answer:
         if self._unconfirmed:
-            await self.perform(self._confirm)
+            await self.perform(self._check_collection_exists)
         return await super().call(call)
 
-    async def _confirm(self, operation: Operation) -> Answer:
-        """A set that was created again is read, since that shows exactly which elements were lost."""
+    async def _check_collection_exists(self, operation: Operation) -> Answer:
+        """Raises Gone if the collection was dropped or replaced. A replaced set is read, to show what was lost."""
         found = await operation.collection_id()
         is_replaced = found not in ("", self._unconfirmed)
         if found is None or (is_replaced and self.documents.what != "set"):

@@ -45,16 +45,16 @@ class Members:
         self._goals = Goals[Any]()
 
     async def pick(self, preference: str, place: Place, *, looks_out: bool = False) -> tuple[int, Hello]:
-        """A node that fits the read preference; `primary` for a write. Raises Failed."""
-        roles = self.roles or await asyncio.shield(self._ask())
+        """Returns the number and role of a node for the read preference (`primary` to write). Raises Failed."""
+        roles = self.roles or await asyncio.shield(self._start_asking_roles())
         hellos = {i: role for i, role in roles.items() if isinstance(role, Hello)}
-        fitting = _fitting(hellos, preference)
+        fitting = _nodes_for_preference(hellos, preference)
         if not fitting:
             self.forget()
             raise Failed(self._why_none(roles, preference))
         spreads = preference != "primary" or hellos[fitting[0]].role == "mongos"
         if (spreads or looks_out) and asyncio.get_running_loop().time() - self._asked_at > MAX_AGE:
-            self._ask()  # finds the nodes that have come back, and a new primary
+            self._start_asking_roles()  # finds the nodes that have come back, and a new primary
         at = place.next()
         if spreads and place.placement == "pinned" and isinstance(roles[at], str):
             raise Failed(str(roles[at]))
@@ -62,8 +62,12 @@ class Members:
         return number, hellos[number]
 
     async def serving(self, preference: str) -> list[str]:
+        """Returns the names of the primary and of the nodes that the read preference selects."""
         await self._primary()
-        numbers = {*_fitting(self._last_heard, "primary"), *_fitting(self._last_heard, preference)}
+        numbers = {
+            *_nodes_for_preference(self._last_heard, "primary"),
+            *_nodes_for_preference(self._last_heard, preference),
+        }
         return [self.nodes[number].name for number in sorted(numbers)]
 
     async def holders(self) -> list[str]:
@@ -79,7 +83,7 @@ class Members:
         return names if primary.replica_set else []
 
     async def caught_up(self, name: str) -> tuple[int, Hello]:
-        """As `pick`, for a member that has applied the primary's oplog. Raises Behind or Failed."""
+        """Returns a member's number and role if it has applied the primary's oplog. Raises Behind or Failed."""
         number = [node.name for node in self.nodes].index(name)
         primary, _ = await self._primary()
         try:  # all versions know isMaster, and it needs no privilege
@@ -91,7 +95,7 @@ class Members:
             raise Behind(hello.why_not_writable)
         if not Hello.of(source).writable:
             raise Failed("the primary has stepped down")
-        if _applied(own) < self._goals.keep(name, primary, _applied(source)):
+        if _oplog_position(own) < self._goals.keep(name, primary, _oplog_position(source)):
             raise Behind("it has not applied the primary's oplog")
         self._goals.reached(name)
         return number, hello
@@ -101,7 +105,7 @@ class Members:
         return await self.pick("primary", Place(len(self.nodes), 0, "failover"))
 
     def forget(self) -> None:
-        """The next operation asks all nodes for their roles."""
+        """Forgets the nodes' roles, so that the next operation asks for them again."""
         self.roles = {}
 
     @property
@@ -133,22 +137,22 @@ class Members:
         with pymongo.timeout(CLOSE_TIMEOUT):  # for its goodbye to a node that does not answer
             await asyncio.gather(*(client.close() for client in clients.values()))
 
-    def _ask(self) -> "asyncio.Task[Roles]":
+    def _start_asking_roles(self) -> "asyncio.Task[Roles]":
         if self._asking is None or self._asking.done():
             self._asking = asyncio.create_task(self._ask_all())
         return self._asking
 
     async def _ask_all(self) -> Roles:
-        """A silent node is not asked again. The others are, since they may elect a primary meanwhile."""
+        """Asks all nodes for their roles until one takes writes. Only nodes that answered are asked again."""
         loop, questions = asyncio.get_running_loop(), self._questions
         end = loop.time() + FIND_TIMEOUT
         answers: Roles = {}
         while len(answers) < len(self.nodes) and loop.time() < end:
             for number, wire in enumerate(self._wires):
-                questions[number] = questions.get(number) or asyncio.create_task(_role(wire))
-            answers |= await _answers(questions)
+                questions[number] = questions.get(number) or asyncio.create_task(_ask_role(wire))
+            answers |= await _collect_answers(questions)
             if any(isinstance(role, Hello) and role.writable for role in answers.values()):
-                answers |= await _answers(questions)  # of a rival
+                answers |= await _collect_answers(questions)  # of a rival
                 break
         self.roles = {number: answers.get(number, SILENT) for number in range(len(self.nodes))}
         self._last_heard |= {i: role for i, role in self.roles.items() if isinstance(role, Hello)}
@@ -168,14 +172,14 @@ class Members:
         return f"no node says that it is the primary: {', '.join(dict.fromkeys(reasons))}"
 
 
-async def _answers(questions: "dict[int, asyncio.Task[Hello | str]]") -> Roles:
+async def _collect_answers(questions: "dict[int, asyncio.Task[Hello | str]]") -> Roles:
     """Waits briefly, and removes the questions that have an answer."""
     if questions:
         await asyncio.wait(questions.values(), timeout=ROUND_TIMEOUT)
     return {number: questions.pop(number).result() for number in list(questions) if questions[number].done()}
 
 
-async def _role(wire: Mongodb) -> Hello | str:
+async def _ask_role(wire: Mongodb) -> Hello | str:
     try:
         async with asyncio.timeout(ROLE_TIMEOUT):
             return await wire.hello()
@@ -183,14 +187,14 @@ async def _role(wire: Mongodb) -> Hello | str:
         return str(error) or SILENT
 
 
-def _applied(hello: Json) -> tuple[int, Any]:
-    """The term comes first, since a member that must still roll back may have later timestamps."""
+def _oplog_position(hello: Json) -> tuple[int, Any]:
+    """Returns (term, timestamp) of the last applied write. A stale member may have a later timestamp."""
     optime = hello["lastWrite"]["opTime"]
     return optime["t"], optime["ts"]
 
 
-def _fitting(hellos: dict[int, Hello], preference: str) -> list[int]:
-    """As drivers choose: the newest primary counts, and hidden members get no reads."""
+def _nodes_for_preference(hellos: dict[int, Hello], preference: str) -> list[int]:
+    """Returns the nodes that a driver would use: only the newest primary, and no hidden members."""
     if routers := [i for i, hello in hellos.items() if hello.role == "mongos"]:
         return routers
     writable = [i for i, hello in hellos.items() if hello.writable]

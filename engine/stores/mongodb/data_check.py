@@ -43,7 +43,7 @@ def _parse(query: str) -> tuple[str, list[Json]]:
 
 
 async def read(effect: Effect, node: Node) -> Reading:
-    """A newer primary has a higher rank. Secondaries are not read, since they may be behind."""
+    """Runs the effect's query on a primary, and returns its rank, which rises with its term, and the documents."""
     with Mongodb(node.host, node.port, node.connection) as client:
         try:
             hello = await asyncio.wait_for(client.hello(), CONNECT_TIMEOUT)

@@ -18,7 +18,7 @@ MAX_DOCUMENTS = 500  # of each collection
 
 
 async def places(service: Target, traces: Sequence[Trace]) -> AsyncIterator[Place]:
-    """Raises Failure where no primary can be read."""
+    """Yields the collections that contain a journey's test IDs. Raises Failure if no primary can be read."""
     why = "no node is the primary"
     for node in service.nodes:
         with Mongodb(node.host, node.port, node.connection) as client:
@@ -53,13 +53,13 @@ async def _in_database(
                 if field := trace.best_field(found):
                     query = f"{name} {orjson.dumps(_pipeline(field, trace, found)).decode()}"
                     effect = {"service": service, "database": database, "mongodb": query, **trace.keys}
-                    why_not = await _why_not(client, database, name)
+                    why_not = await _why_not_lasting_collection(client, database, name)
                     yield Place(name, f"collection {name} of {service}", effect, why_not)
                     break
 
 
 def _pipeline(field: str, trace: Trace, found: Sequence[tuple[str, object]]) -> list[Json]:
-    """Each element of a list is an entry of its own."""
+    """Returns the pipeline that reads a field's values, with each element of a list as its own entry."""
     values = [value for name, value in found if name == field and trace.within(value)]
     stages: list[Json] = [{"$unwind": f"${field}"}] if isinstance(values[0], list) else []
     if isinstance(values[0], str) and not (trace.by or trace.is_number):
@@ -67,7 +67,7 @@ def _pipeline(field: str, trace: Trace, found: Sequence[tuple[str, object]]) -> 
     return [*stages, {"$project": {"_id": 0, field: 1}}]
 
 
-async def _why_not(client: Mongodb, database: str, name: str) -> str:
+async def _why_not_lasting_collection(client: Mongodb, database: str, name: str) -> str:
     indexes = (await client.ask({"listIndexes": name}, database))["cursor"]["firstBatch"]
     if any("expireAfterSeconds" in index for index in indexes):
         return "its documents expire"

@@ -39,12 +39,12 @@ class _Members(Connected):
     """Its methods raise Unreachable, or EngineError with the server's own words."""
 
     def hello(self, address: str) -> Hello:
-        return self._at(address, Client.hello, TIMEOUT)
+        return self._run_with_client(address, Client.hello, TIMEOUT)
 
     def ask(self, address: str, command: Json, timeout: float = TIMEOUT) -> Json:
-        return self._at(address, lambda client: client.ask(command), timeout)
+        return self._run_with_client(address, lambda client: client.ask(command), timeout)
 
-    def _at(self, address: str, act: Callable[[Client], Awaitable[T]], timeout: float) -> T:
+    def _run_with_client(self, address: str, act: Callable[[Client], Awaitable[T]], timeout: float) -> T:
         async def once() -> T:
             with Client(*split_address(address), self.connection) as client:
                 return await asyncio.wait_for(act(client), timeout)
@@ -80,14 +80,14 @@ class Mongodb(Driver):
     kinds: ClassVar[tuple[str, ...]] = ("mongodb",)
 
     def identify(self, node: Node) -> Server:
-        """A member keeps its name at a restart, so its uptime does not matter."""
+        """Identifies the member by its name in the replica set. Raises Refused outside of one."""
         hello = _Members(node.connection).hello(node.own_address)
         if not hello.replica_set:
             raise Refused(f"{node.name} is a {hello.role}, which names no primary.", "Choose a replica set.")
         return Server(hello.me, hello.me, math.inf, hello.writable)
 
     def capture_lead(self, node: Node, to: str, back: bool) -> Captured:
-        """Raises Refused where the node is no primary, no other member can become one, or the user lacks the right."""
+        """Records the primary and the candidates. Raises Refused if a step-down is impossible or not allowed."""
         members, address = _Members(node.connection), node.own_address
         hello = members.hello(address)
         if hello.role in ("standalone", "mongos"):
@@ -104,7 +104,7 @@ class Mongodb(Driver):
             raise Refused(
                 f"{to} is not a member that can become the primary.", f"Choose from: {join(others)}."
             )
-        if to and not _answers_as(members, to):
+        if to and not _is_reachable_as(members, to):
             raise Refused(f"{to} can't be reached by that name from this host.", "Leave out `to`.")
         try:
             members.ask(address, UNFREEZE)  # changes nothing on a primary, and needs the right of a step-down
@@ -117,7 +117,7 @@ class Mongodb(Driver):
         return {"address": address, "me": hello.me, "to": to, "others": others, **members.captured}
 
     def hand_over(self, captured: Captured) -> str:
-        """Returns the name of the new primary. A step-down can't choose it, so `to` calls an election itself."""
+        """Makes the primary step down, or has `to` call an election, and returns the new primary's name."""
         members, end = _Members.of(captured), time.monotonic() + ELECTION_TIMEOUT
         if captured["to"]:
             members.step_up(captured["to"])
@@ -145,11 +145,12 @@ class Mongodb(Driver):
         _Members.of(captured).step_up(captured["address"])
 
     def led(self, captured: Captured) -> ReadBack:
+        """Verifies that the replica set has a primary."""
         primary = _primary(captured)
         return ReadBack(bool(primary), f"{primary} is the primary" if primary else "there is no primary")
 
 
-def _answers_as(members: _Members, name: str) -> bool:
+def _is_reachable_as(members: _Members, name: str) -> bool:
     try:
         return members.hello(name).me == name
     except EngineError:
@@ -163,6 +164,6 @@ def _primary(captured: Captured) -> str:
         return members.hello(captured["address"]).primary
     except Unreachable:
         for name in captured["others"]:
-            if _answers_as(members, name):
+            if _is_reachable_as(members, name):
                 return members.hello(name).primary
         raise

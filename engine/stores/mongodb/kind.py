@@ -33,7 +33,7 @@ _MAJORITY = Setting("w", "majority", option="client.w")
 
 
 def election(timeout: int | None = None) -> Failover:
-    """A secondary adds up to 15% to the timeout, which is in milliseconds. The winner then catches up."""
+    """Returns the expected failover time: `timeout` (ms) plus up to 15%, and the winner's catch-up."""
     return Failover.by(1.15 * (timeout or 10_000) / 1000 + 5, "settings.electionTimeoutMillis", timeout)
 
 
@@ -182,7 +182,7 @@ class Mongodb(Kind):
     stores = {"mongodb": "engine.stores.mongodb.data_check:read"}
 
     def read_url(self, url: Url) -> tuple[Json, dict[str, str]]:
-        """Drivers ignore the case of a query's keys."""
+        """Reads the connection settings from a URL. Like the drivers, it ignores the case of the query's keys."""
         if url.scheme == "mongodb+srv":
             raise ValueError(
                 "mongodb+srv:// is not the address of a node. List the members, as in "

@@ -48,7 +48,7 @@ class Mongodb(System):
         return [_server(site, name, place, port) for name, place, (port,) in rows]
 
     def form(self, cluster: ClusterServers) -> None:
-        """The first member calls an election at once, where it would wait for the election timeout."""
+        """Starts the members and initiates the replica set. The first one calls an election at once."""
         first = cluster.nodes[0]
         members = [{"_id": i, "host": node.doors[0].listen} for i, node in enumerate(cluster.nodes)]
         members[-1]["arbiterOnly"] = self.arbiter
@@ -77,7 +77,7 @@ def _server(site: Site, name: str, place: Place, port: int) -> Server:
 
 
 def _ask(node: Server, command: Json) -> Json:
-    """The reply; empty for an error."""
+    """Sends a command to the node and returns the reply, or {} after an error."""
 
     async def once() -> Json:
         with Client(node.host, node.port, Connection(), logs_in=False) as client:

@@ -39,20 +39,20 @@ async def log_in(
     for source in sources:
         reply = await ask({hello: 1, "saslSupportedMechs": f"{source}.{user}"}, "admin")
         if offered := [name for name in DIGESTS if name in reply.get("saslSupportedMechs", ())]:
-            return await _scram(ask, Login(source, mechanism or offered[0]), user, password)
+            return await _log_in_with_scram(ask, Login(source, mechanism or offered[0]), user, password)
     # A server that names no mechanism does not tell where the user is. The specification then asks for SHA-1.
     *first, last = (Login(source, mechanism or "SCRAM-SHA-1") for source in sources)
     for login in first:
         try:
-            return await _scram(ask, login, user, password)
+            return await _log_in_with_scram(ask, login, user, password)
         except Lost:
             raise
         except WireError:  # the server has refused it
             continue
-    return await _scram(ask, last, user, password)
+    return await _log_in_with_scram(ask, last, user, password)
 
 
-async def _scram(ask: Ask, login: Login, user: str, password: str) -> Login:
+async def _log_in_with_scram(ask: Ask, login: Login, user: str, password: str) -> Login:
     digest, nonce = DIGESTS[login.mechanism], secrets.token_urlsafe(24)
     first = f"n={user.replace('=', '=3D').replace(',', '=2C')},r={nonce}"
     start = {"saslStart": 1, "mechanism": login.mechanism, "options": {"skipEmptyExchange": True}}
@@ -62,7 +62,7 @@ async def _scram(ask: Ask, login: Login, user: str, password: str) -> Login:
     its = dict(part.split("=", 1) for part in challenge.split(","))
     if not its["r"].startswith(nonce) or int(its["i"]) not in ITERATIONS:
         raise Lost("its challenge for the login is not valid")
-    salted = _salted(digest, user, password, its["s"], int(its["i"]))
+    salted = _salt_password(digest, user, password, its["s"], int(its["i"]))
     final = f"c=biws,r={its['r']}"
     signed = f"{first},{challenge},{final}".encode()
     key = hmac.digest(salted, b"Client Key", digest)
@@ -78,7 +78,7 @@ async def _scram(ask: Ask, login: Login, user: str, password: str) -> Login:
 
 
 @lru_cache(maxsize=256)  # it is slow on purpose, and each new connection needs it
-def _salted(digest: str, user: str, password: str, salt: str, iterations: int) -> bytes:
+def _salt_password(digest: str, user: str, password: str, salt: str, iterations: int) -> bytes:
     if digest == "sha1":
         password = hashlib.md5(f"{user}:mongo:{password}".encode(), usedforsecurity=False).hexdigest()
     elif not password.isascii():

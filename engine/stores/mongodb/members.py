@@ -17,7 +17,7 @@ async def read(node: Node) -> Membership:
         raise Lost(str(error)) from None
     if not hello.replica_set:
         return Membership()
-    members = sorted({*hello.members, *await _configured(node)})
+    members = sorted({*hello.members, *await _configured_members(node)})
     return Membership(
         with_delay(f"hidden {hello.role}" if hello.hidden else hello.role, hello.delay),
         tuple(member for member in members if member != hello.me),
@@ -29,8 +29,8 @@ async def read(node: Node) -> Membership:
     )
 
 
-async def _configured(node: Node) -> list[str]:
-    """Only the configuration names hidden members, and reading it takes the role clusterMonitor."""
+async def _configured_members(node: Node) -> list[str]:
+    """Returns all members, including hidden ones, or [] if the user lacks the role clusterMonitor."""
     with suppress(WireError, EngineError), Mongodb(node.host, node.port, node.connection) as client:
         config = await client.replica_set_config()
         return [member["host"] for member in config["members"]]

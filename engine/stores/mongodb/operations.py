@@ -45,25 +45,25 @@ class Documents:
 
 
 def outcome(error: Exception, sent: int) -> Failed | Unknown:
-    """What an error of pymongo means, after the command that commits was `sent` so many times."""
+    """Converts a pymongo error to Failed or Unknown, given how often the committing command was `sent`."""
     from pymongo.errors import WriteConcernError
 
     details = getattr(error, "details", None)
     reply: Json = details if isinstance(details, dict) else {}
     unconfirmed = isinstance(error, WriteConcernError) or "writeConcernError" in reply
     rejected = sent == 1 and reply.get("code") in REJECTED and not unconfirmed
-    return (Failed if not sent or rejected else Unknown)(_words(error, reply))
+    return (Failed if not sent or rejected else Unknown)(_error_text(error, reply))
 
 
-def _words(error: Exception, reply: Json) -> str:
-    """Without pymongo's description of its servers and timeouts, so that equal errors have equal texts."""
+def _error_text(error: Exception, reply: Json) -> str:
+    """Returns the error's text without pymongo's servers and timeouts, so that equal errors read the same."""
     text = reply.get("errmsg") or first_line(error).partition(" (configured timeouts")[0]
     return brief(text.partition(", Timeout: ")[0])
 
 
 @cache
 def listener() -> Any:
-    """Counts the commands that commit. pymongo raises AutoReconnect also where it could not even connect."""
+    """Returns a listener that counts sent commits, since AutoReconnect does not tell whether one was sent."""
     from pymongo.monitoring import CommandListener
 
     class Counting(CommandListener):
@@ -105,7 +105,7 @@ class Operation:
             raise outcome(error, self.sent) from None
 
     async def at_primary(self) -> Any:
-        """The collection."""
+        """Returns the collection at the primary, with the workload's write concern."""
         from pymongo import WriteConcern
 
         client, _ = await self.reach("primary")
@@ -123,7 +123,7 @@ class Operation:
         return dict(found or {})
 
     async def find(self, query: Json) -> list[Json]:
-        """The last read is linearizable, so that no deposed primary answers it."""
+        """Returns the matching documents. The final read is linearizable, so no deposed primary answers it."""
         documents = self.documents
         preference = "primary" if self.last else documents.read_preference
         client, hello = await self.reach(preference)
@@ -154,7 +154,7 @@ class Operation:
                 await session.end_session()
 
     async def collection_id(self) -> object:
-        """Its UUID, which changes when a write creates it again. None if it does not exist, "" if that is not told."""
+        """Returns the collection's UUID, None if it does not exist, or "" if the server won't tell."""
         from pymongo.errors import OperationFailure
 
         collection = await self.at_primary()
@@ -202,8 +202,8 @@ class Operation:
         same = {"$eq": [{"$ifNull": ["$v", None]}, {"$literal": old}]}
         fields = {
             "v": {"$cond": [same, {"$literal": new}, "$v"]},
-            "n": {"$cond": [same, _next("n"), "$n"]},
-            "touched": _next("touched"),
+            "n": {"$cond": [same, _increment_expression("n"), "$n"]},
+            "touched": _increment_expression("touched"),
         }
         before = await self.change(call.key, [{"$set": fields}], after=False)
         if before.get("v") != old:
@@ -212,7 +212,9 @@ class Operation:
 
     async def append(self, call: Call) -> Answer:
         text = {"$concat": [{"$ifNull": ["$v", ""]}, {"$literal": call.value}]}
-        document = await self.change(call.key, [{"$set": {"v": text, "n": _next("n")}}], projection=["n"])
+        document = await self.change(
+            call.key, [{"$set": {"v": text, "n": _increment_expression("n")}}], projection=["n"]
+        )
         return Answer(call.value, document["n"])
 
     # Sets, counters, queues
@@ -255,11 +257,13 @@ class Operation:
 
     async def txn(self, call: Call) -> Answer:
         async def steps(collection: Any, session: Any) -> list[Any]:
-            return [[f, key, await self._step(collection, session, f, key, v)] for f, key, v in call.value]
+            return [
+                [f, key, await self._run_txn_step(collection, session, f, key, v)] for f, key, v in call.value
+            ]
 
         return Answer(await self.transact(steps))
 
-    async def _step(self, collection: Any, session: Any, f: str, key: str, value: Any) -> Any:
+    async def _run_txn_step(self, collection: Any, session: Any, f: str, key: str, value: Any) -> Any:
         if f != "r":
             update = {"$push" if f == "append" else "$set": {"v": value}}
             await collection.update_one({"_id": key}, update, upsert=True, session=session)
@@ -271,7 +275,7 @@ class Operation:
         return (found or {}).get("v", [] if self.documents.what == "list-append" else None)
 
 
-def _next(field: str) -> Json:
+def _increment_expression(field: str) -> Json:
     return {"$add": [{"$ifNull": [f"${field}", 0]}, 1]}
 
 

@@ -6,7 +6,18 @@ from typing import ClassVar
 from engine.formats.json_object import Json
 from engine.kinds import NO_FAILOVER, Failover
 from engine.parameters import param
-from engine.probes import GOOD, MARK, Leads, Probe, Reading, Session, View, identity, nodes_param, unanswered
+from engine.probes import (
+    GOOD,
+    MARK,
+    Leads,
+    Probe,
+    Reading,
+    Session,
+    View,
+    nodes_param,
+    normalize_address,
+    unanswered,
+)
 from engine.records.samples import Status
 from engine.stores.mongodb.kind import WATCHDOG, election
 from engine.stores.mongodb.protocol import Mongodb as Client
@@ -43,7 +54,9 @@ class Mongodb(Probe):
         return f"update {MARK}" if self.check == "write" else "hello"
 
     def session(self, node: Node) -> Session:
-        return _Session(self.check, Client(node.host, node.port, node.connection), identity(node.own_address))
+        return _Session(
+            self.check, Client(node.host, node.port, node.connection), normalize_address(node.own_address)
+        )
 
 
 @dataclass(frozen=True)
@@ -68,18 +81,18 @@ class _Session(Session, Leads):
         return GOOD
 
     async def view(self) -> View:
-        """By the members' names in the replica set. The routers of a sharded cluster have no leader.
+        """Returns this member and the primary by their names in the replica set. Routers have no leader.
 
         The winner of an election names itself as the primary at once, but takes writes only after it has caught up.
         """
         hello = await self.client.hello()
-        me = identity(hello.me) or self.address
+        me = normalize_address(hello.me) or self.address
         if hello.role in ("primary", "standalone"):
             return View(me, me, hello.term)
-        return View(me, None if hello.primary in ("", hello.me) else identity(hello.primary))
+        return View(me, None if hello.primary in ("", hello.me) else normalize_address(hello.primary))
 
     async def _follower(self) -> Follower:
-        """Only a user with the role clusterMonitor can see that a member has no vote."""
+        """Returns what kind of follower the member is. Seeing that it has no vote needs clusterMonitor."""
         hello, votes = await self.client.hello(), True
         if hello.role == "arbiter":
             return Follower(FollowerKind.ARBITER)
@@ -101,7 +114,7 @@ class _Session(Session, Leads):
             return ""
 
     async def cluster(self) -> str:
-        """Needs no login. A server without peers is known by its address: many containers call theirs localhost."""
+        """Returns an id of the cluster, without a login: its members, or a lone server's address."""
         with replace(self.client, logs_in=False) as client:
             hello = await client.hello()
         if len(hello.members) > 1:

@@ -107,7 +107,7 @@ def message(command: Json, database: str = "admin") -> bytes:
 
 
 def refuse_errors(reply: Json) -> Json:
-    """The reply. Raises ServerError if it has an error, also one of a single write or of the write concern."""
+    """Returns the reply. Raises ServerError if it has an error, also of one write or the write concern."""
     errors = [*reply.get("writeErrors", ()), reply.get("writeConcernError")] if reply.get("ok") else [reply]
     for error in filter(None, errors):
         raise ServerError(brief(str(error.get("errmsg", NOT_MONGODB))), error.get("code", 0))
@@ -175,15 +175,15 @@ class Mongodb:
     _login_works: bool = field(default=False, init=False)
 
     async def hello(self) -> Hello:
-        """Needs no login, so it tries that only until it has worked: a new connection then takes one round trip."""
-        async with self._line() as line:
+        """Returns the server's role. It also tries the login, but only until that has worked once."""
+        async with self._borrow_connection() as line:
             hello = await self._greet(line)
             if self.logs_in and not self._login_works:
                 await self._log_in(line, hello)
             return hello
 
     async def ask(self, command: Json, database: str = "admin") -> Json:
-        async with self._line() as line:
+        async with self._borrow_connection() as line:
             if self.logs_in and not line.logged_in:
                 await self._log_in(line, await self._greet(line))
             return await line.ask(command, database)
@@ -221,7 +221,7 @@ class Mongodb:
         return None
 
     @asynccontextmanager
-    async def _line(self) -> AsyncIterator[_Line]:
+    async def _borrow_connection(self) -> AsyncIterator[_Line]:
         try:
             line = self._idle_line() or _Line(
                 *await open_connection(self.host, self.port, self.settings.context())
@@ -250,7 +250,7 @@ class Mongodb:
         return Hello.of(reply)
 
     async def _log_in(self, line: _Line, hello: Hello) -> None:
-        """Without a login, it finds out whether the server wants one: `hello` never does. An arbiter knows no users."""
+        """Logs in, except at an arbiter. Without a user, it raises ServerError if the server needs one."""
         (user, password), options = self.settings.login(), self.settings.options
         mechanism = options.get("authMechanism", "")
         source = options.get("authSource")

@@ -16,7 +16,7 @@ class Shard(NamedTuple):
 
 
 async def spread_over_shards(database: Any, collection: str) -> list[Shard]:
-    """With a hashed key, each shard gets a part of an empty collection at once. Raises pymongo's errors."""
+    """Shards an empty collection by a hashed key, and returns a key for each shard. Raises pymongo's errors."""
     namespace = f"{database.name}.{collection}"
     await database.client.admin.command("shardCollection", namespace, key={SHARD_KEY: "hashed"})
     count, found = len(await _explain(database, collection, {})), dict[str, Shard]()
@@ -37,7 +37,7 @@ async def _explain(database: Any, collection: str, query: Json) -> list[Json]:
 
 
 def _primary_address(plan: Json) -> str:
-    """A server tells its host's name, which may differ from its name in the replica set."""
+    """Returns the address of the shard's server that answered, by its replica set name if that is clear."""
     host, port = plan["serverInfo"]["host"], plan["serverInfo"]["port"]
     members = plan["connectionString"].rpartition("/")[2].split(",")
     on_port = [member for member in members if split_address(member)[1] == port]

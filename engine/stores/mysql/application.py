@@ -73,7 +73,7 @@ class Asyncmy(Library):
         return SqlSession(tables, connection, from_replicas=False)
 
     async def _first_writable(self, client: Mysql, route: Route) -> tuple[Connection, str]:
-        """Also passes over a replica that would let this user write, since writes could break its replication.
+        """Connects to the first host that is a source. Skips replicas even if this user could write there.
 
         A single router is not asked for its role, because it may send that question to a replica.
         """
@@ -103,7 +103,7 @@ async def _open(client: Mysql, route: Route, address: str) -> Connection:
 
 
 def _timeouts(route: Route) -> dict[str, float]:
-    """Leaves out a timeout of 0, which asyncmy refuses and other connectors read as none."""
+    """Returns the URL's timeouts in seconds, without those of 0, which asyncmy refuses."""
     given = route.connection.url_options
     try:
         seconds = {name: float(given[name]) for name in TIMEOUTS if name in given}

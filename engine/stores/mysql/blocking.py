@@ -21,7 +21,7 @@ TIMEOUT = 2.0  # seconds for a server to answer, at least
 @dataclass(frozen=True)
 class Servers(Connected):
     def ask(self, address: str, question: Callable[[Member], Awaitable[T]], timeout: float = 0.0) -> T:
-        """Raises Refused for an error of the server, and Unreachable without an answer."""
+        """Runs `question` on a connection to the server. Raises Refused for its errors, Unreachable on silence."""
         extras.need("mariadb")
 
         async def answer() -> T:

@@ -7,7 +7,7 @@ from engine.proxy.call_tracing.names import (
     Named,
     Refusal,
     before_failure,
-    joined,
+    join_names,
     of_sql,
 )
 from engine.proxy.call_tracing.protocol import MAX_STATEMENTS, Protocol
@@ -38,14 +38,14 @@ class MySql(Protocol):
         return bool(_START.match(data)) and (size + 4 == len(data) or size > len(data) > 1000)
 
     def read(self, data: bytes) -> Named | None:
-        closed, data = _from_command(data)
+        closed, data = _split_at_command(data)
         if not data:
             return None
         command, size = data[4], int.from_bytes(data[:3], "little")
         if command == EXECUTE:
             self.misses_statement |= data[5:9] not in self._statements
             statements = self._statements.get(data[5:9], [("EXECUTE", True)])
-            self._with_types(data)
+            self._add_parameter_types(data)
         else:
             self._has_attributes |= data[5:7] == _NO_ATTRIBUTES
             # A text in double quotes is a value here, and query attributes may precede the statement.
@@ -59,21 +59,21 @@ class MySql(Protocol):
         names = [name for name, _ in statements]
         can_fail = not all(name in (*TRANSACTION, "PING") for name in names)
         refusal = self._refusal(names, closed, data) if can_fail else None
-        return Named(joined(names), "mysql", any(writes for _, writes in statements), refusal)
+        return Named(join_names(names), "mysql", any(writes for _, writes in statements), refusal)
 
     def _refusal(self, names: list[str], closed: bytes, packet: bytes) -> Refusal:
-        if "COMMIT" in names or _end(packet) != len(packet):
-            return Refusal(_error(1053, b"08S01Server shutdown in progress"))
+        if "COMMIT" in names or _packet_length(packet) != len(packet):
+            return Refusal(_error_packet(1053, b"08S01Server shutdown in progress"))
         if packet[4] == QUERY and names[0] in TRANSACTION:
             attributes = _NO_ATTRIBUTES if packet[5:7] == _NO_ATTRIBUTES else b""
             query = packet[4:5] + attributes + before_failure(packet[5:].removeprefix(attributes)) + _SIGNAL
             return Refusal(instead=closed + _packet(0, query))
-        mend = self._with_types if packet[4] == EXECUTE else None
-        return Refusal(_error(1317, b"70100" + _INTERRUPTED), closes=False, requests=mend)
+        mend = self._add_parameter_types if packet[4] == EXECUTE else None
+        return Refusal(_error_packet(1317, b"70100" + _INTERRUPTED), closes=False, requests=mend)
 
-    def _with_types(self, data: bytes) -> bytes:
+    def _add_parameter_types(self, data: bytes) -> bytes:
         """Adds the types of its parameters to an EXECUTE. Clients send them once, and the server may have missed that."""
-        closed, packet = _from_command(data)
+        closed, packet = _split_at_command(data)
         if packet[3:5] != bytes((0, EXECUTE)) or not (count := self._counts.get(statement := packet[5:9])):
             return data
         extra = int(self._has_attributes)  # a byte for the count, and one for each empty name
@@ -82,11 +82,14 @@ class MySql(Protocol):
             return data
         if packet[flag : flag + 1] == b"\x01":
             self._types[statement] = packet[flag + 1 : flag + 1 + count * (2 + extra)]
-        elif (types := self._types.get(statement)) and (size := _end(packet) - 4 + len(types)) < 0xFFFFFF:
+        elif (types := self._types.get(statement)) and (
+            size := _packet_length(packet) - 4 + len(types)
+        ) < 0xFFFFFF:
             return closed + size.to_bytes(3, "little") + packet[3:flag] + b"\x01" + types + packet[flag + 1 :]
         return data
 
     def answered(self, data: bytes) -> None:
+        """Remembers the id and the parameter count that the server gave a prepared statement."""
         if self._prepared and data[4:5] == b"\0":
             if len(self._statements) >= MAX_STATEMENTS:
                 oldest = next(iter(self._statements))
@@ -104,21 +107,23 @@ class CompressedMySql(Protocol):
 
     @staticmethod
     def begins(data: bytes) -> bool:
-        return bool(_PACKED.match(data)) or (data[3:7] == bytes(4) and _end(data) + 3 == 7 + _end(data[7:]))
+        return bool(_PACKED.match(data)) or (
+            data[3:7] == bytes(4) and _packet_length(data) + 3 == 7 + _packet_length(data[7:])
+        )
 
     def read(self, data: bytes) -> Named | None:
         return None if data[7:] == _QUIT else Named(unread=COMPRESSED)
 
 
-def _end(packet: bytes) -> int:
+def _packet_length(packet: bytes) -> int:
     return 4 + int.from_bytes(packet[:3], "little")
 
 
-def _from_command(data: bytes) -> tuple[bytes, bytes]:
+def _split_at_command(data: bytes) -> tuple[bytes, bytes]:
     """Splits off the commands without an answer, such as the closing of a statement, before the one that counts."""
     at = 0
     while at + 4 < len(data) and data[at + 4] not in (QUERY, PING, PREPARE, EXECUTE):
-        at += _end(data[at : at + 3])
+        at += _packet_length(data[at : at + 3])
     return (data[:at], data[at:]) if at + 4 < len(data) else (data, b"")
 
 
@@ -126,7 +131,7 @@ def _packet(number: int, body: bytes) -> bytes:
     return len(body).to_bytes(3, "little") + bytes([number]) + body
 
 
-def _error(code: int, state_and_text: bytes) -> bytes:
+def _error_packet(code: int, state_and_text: bytes) -> bytes:
     return _packet(1, struct.pack("<BH", 0xFF, code) + b"#" + state_and_text)
 
 

@@ -111,7 +111,7 @@ async def _member_at(connection: Connection) -> AsyncIterator[Member]:
 
 
 async def use_default_database(server: Server) -> None:
-    """Closes the connection if it fails. MySQL has no database `test` at first."""
+    """Selects the database `test`, or else the user's only one. Closes the connection if that fails."""
     try:
         names = {name for (name,) in await server.ask("SHOW DATABASES")} - SYSTEM_DATABASES
         if USUAL_DATABASE not in names and len(names) != 1:
@@ -129,7 +129,7 @@ class _Connection(Connection):
         self.server = server
 
     async def ask(self, query: str, *values: Any) -> Rows:
-        """An UPSERT gives the new version as its row, as it would with RETURNING."""
+        """Runs a query and returns its rows. An upsert returns the new version, as RETURNING would."""
         reply = await self._execute(query, values)
         return [(reply.insert_id,)] if reply.insert_id and not reply.columns else reply.rows
 
@@ -156,7 +156,7 @@ class _Connection(Connection):
 
 
 def _is_conflict(error: ServerError) -> bool:
-    """A client that left its node after each conflict in a group would soon share one node with all others."""
+    """Returns whether the transaction only lost against another one, so the client can stay on its node."""
     return error.code in (*MILD, NOT_CERTIFIED) or str(error).startswith(COMMIT_DEADLOCK)
 
 

@@ -9,7 +9,7 @@ from engine.wire import Options
 def mariadb_options(
     connection: Connection, host: str, port: int, user: str = "", password: str = "", database: str = ""
 ) -> Options:
-    """Parameters for asyncmy. What is given here counts before the connection of the service."""
+    """Returns asyncmy's connection parameters. The arguments override the service's connection."""
     own_user, own_password = connection.login()
     secret = credentials.reveal(password) or own_password
     if not secret and host_logins.may_use(connection):

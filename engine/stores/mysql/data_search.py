@@ -24,8 +24,8 @@ class _Table(Table):
     matches = "regexp"
 
     def text(self, column: str) -> str:
-        """Test IDs are ASCII, so any bytes can be read as Latin-1."""
-        return f"convert({self.quoted(column)} using latin1)"
+        """Returns SQL that reads a column as Latin-1 text, which suffices since test IDs are ASCII."""
+        return f"convert({self.quote_name(column)} using latin1)"
 
     def join_texts(self, texts: Sequence[str]) -> str:
         return f"concat_ws(' ', {', '.join(texts)})"

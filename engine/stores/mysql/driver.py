@@ -16,7 +16,7 @@ from engine.stores.mysql.blocking import Servers
 from engine.stores.mysql.protocol import ServerError
 from engine.stores.mysql.read_only import MysqlStore
 from engine.stores.mysql.role import Channel, Member
-from engine.target import Node, identity
+from engine.target import Node, normalize_address
 from engine.target.capabilities import Captured, ReadBack, Server
 
 TIMEOUT = 15.0  # seconds for a thread to stop or start
@@ -49,14 +49,14 @@ class Mysql(MysqlStore, Driver):
         return Servers(node.connection).ask(node.own_address, ask)
 
     def capture_following(self, node: Node) -> Captured:
-        """Also starts the running threads, which changes nothing but shows that the user may roll back."""
+        """Records the replica's running channels. A harmless START shows that the user may roll back."""
 
-        async def receiving(member: Member) -> list[str]:
+        async def list_running_channels(member: Member) -> list[str]:
             channels = await member.channels()
             if channels is None and await member.replicates():
                 raise _lacks_privileges(node, member)
             if channels is None:
-                raise Refused(f"Can't see whether {node.name} is a replica.", _grant(member))
+                raise Refused(f"Can't see whether {node.name} is a replica.", _grant_advice(member))
             if not channels:
                 raise Refused(
                     f"{node.name} is not a replica, so it can't be detached.", "Select the followers."
@@ -70,21 +70,22 @@ class Mysql(MysqlStore, Driver):
                 raise _lacks_privileges(node, member) if error.code in DENIED else error from None
             return names
 
-        servers, me = Servers(node.connection), identity(node.own_address)
-        return {"me": me, "channels": servers.ask(me, receiving, TIMEOUT), **servers.captured}
+        servers, me = Servers(node.connection), normalize_address(node.own_address)
+        return {"me": me, "channels": servers.ask(me, list_running_channels, TIMEOUT), **servers.captured}
 
     def detach(self, captured: Captured) -> str:
         _set_receivers(captured, captured["channels"], runs=False)
         return ""
 
     def attach(self, captured: Captured) -> None:
-        """Leaves a promoted replica alone: it would copy what its former source wrote meanwhile. Idempotent."""
-        if not _stopped(captured):
+        """Restarts the stopped replication, unless the replica was promoted meanwhile. Idempotent."""
+        if not _stopped_channels(captured):
             time.sleep(LATE_ORDER_TIME)  # a killed injector's STOP may still be on its way
-        _set_receivers(captured, _stopped(captured), runs=True)
+        _set_receivers(captured, _stopped_channels(captured), runs=True)
         wait_until(lambda: not any(map(_is_starting, _channels(captured))), TIMEOUT, POLL_INTERVAL)
 
     def follows(self, captured: Captured) -> ReadBack:
+        """Verifies that the replica receives from its source again, or is no longer a replica."""
         me, channels = captured["me"], _channels(captured)
         if not channels:
             return ReadBack(True, f"{me} is no longer a replica")
@@ -97,19 +98,21 @@ class Mysql(MysqlStore, Driver):
 
 
 def _channels(captured: Captured) -> list[Channel]:
-    """The detached channels that still exist. None of a promoted server: it is writable and applies nothing."""
+    """Returns the detached channels that still exist, or none if the server was promoted."""
 
-    async def remaining(member: Member) -> list[Channel]:
+    async def read_channels(member: Member) -> list[Channel]:
         channels = await member.channels()
         if channels is None:
-            raise Refused(f"{captured['me']} no longer reports its replication status.", _grant(member))
+            raise Refused(
+                f"{captured['me']} no longer reports its replication status.", _grant_advice(member)
+            )
         own = [channel for channel in channels if channel.name in captured["channels"]]
         return own if await member.is_read_only() else [channel for channel in own if channel.applies]
 
-    return Servers.of(captured).ask(captured["me"], remaining, TIMEOUT)
+    return Servers.of(captured).ask(captured["me"], read_channels, TIMEOUT)
 
 
-def _stopped(captured: Captured) -> list[str]:
+def _stopped_channels(captured: Captured) -> list[str]:
     return [channel.name for channel in _channels(captured) if channel.receiver == "No"]
 
 
@@ -127,11 +130,12 @@ def _set_receivers(captured: Captured, channels: list[str], *, runs: bool) -> No
 
 def _lacks_privileges(node: Node, member: Member) -> Refused:
     return LacksRight(
-        f"Can't detach {node.name}: the database user is not allowed to control replication.", _grant(member)
+        f"Can't detach {node.name}: the database user is not allowed to control replication.",
+        _grant_advice(member),
     )
 
 
-def _grant(member: Member) -> str:
+def _grant_advice(member: Member) -> str:
     if member.is_mariadb:
         return "Grant REPLICA MONITOR, BINLOG MONITOR and REPLICATION SLAVE ADMIN."
     return "Grant REPLICATION CLIENT and REPLICATION_SLAVE_ADMIN."

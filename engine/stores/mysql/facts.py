@@ -150,7 +150,7 @@ def semi_synchronous(usual: str) -> tuple[Safeguard, ...]:
 
 
 def _semi_synchronous(source: str, replica: str, setups: tuple[str, ...]) -> Safeguard:
-    """After the timeout, a source stops waiting."""
+    """Returns the safeguard of semi-synchronous replication, with a long timeout so the source keeps waiting."""
     settings = (
         Setting(f"rpl_semi_sync_{source}_enabled", "ON"),
         Setting(f"rpl_semi_sync_{replica}_enabled", "ON"),
@@ -162,7 +162,7 @@ def _semi_synchronous(source: str, replica: str, setups: tuple[str, ...]) -> Saf
 
 
 def group_failover(expel_timeout: int | None = None) -> Failover:
-    """A group suspects a silent member after 5 s. It looks for expired suspicions every 15 s, and then elects."""
+    """Returns a group's expected failover time: 5 s to suspect, the expel timeout, a 15 s check and an election."""
     waited = 5 if expel_timeout is None else expel_timeout
     return Failover.by(waited + 25.0, "group_replication_member_expel_timeout", expel_timeout)
 
@@ -174,7 +174,7 @@ def provider_timeout(provider_options: str, name: str) -> float | None:
 
 
 def galera_failover(provider_options: str) -> Failover:
-    """Writes wait until the other members have evicted a silent one."""
+    """Returns Galera's expected failover time: writes wait until the others have evicted a silent member."""
     waited = provider_timeout(provider_options, SUSPECT_TIMEOUT)
     return Failover.by((waited or 5.0) + 5, "Galera's evs.suspect_timeout", waited)
 
@@ -231,24 +231,24 @@ class MysqlFamily(Kind):
         return given, rest
 
     async def start_tls(self, reader: "asyncio.StreamReader", writer: "asyncio.StreamWriter") -> None:
-        await _packet(reader)
+        await _read_packet(reader)
         writer.write(SSL_REQUEST)
 
     async def end_handshake(
         self, greeting: bytes, reader: "asyncio.StreamReader", writer: "asyncio.StreamWriter"
     ) -> str:
-        """Tries a login: the server counts broken handshakes, but not denied logins."""
-        if greeting and (first := await _packet(reader, greeting)).startswith(BLOCKED):
+        """Ends a handshake with a login attempt, since the server blocks hosts for broken handshakes only."""
+        if greeting and (first := await _read_packet(reader, greeting)).startswith(BLOCKED):
             return first.removeprefix(BLOCKED).decode(errors="replace")
         number, login = (1, LOGIN) if greeting else (2, SSL_REQUEST[4:8] + LOGIN[4:])
         writer.write(bytes([len(login), 0, 0, number]) + login)
-        if (await _packet(reader)).startswith(SWITCH_PLUGIN):
+        if (await _read_packet(reader)).startswith(SWITCH_PLUGIN):
             writer.write(bytes([0, 0, 0, number + 2]))
-            await _packet(reader)
+            await _read_packet(reader)
         return ""
 
 
-async def _packet(reader: "asyncio.StreamReader", start: bytes = b"") -> bytes:
+async def _read_packet(reader: "asyncio.StreamReader", start: bytes = b"") -> bytes:
     """The payload of the next packet, of which the header and more may have been read as `start`."""
     start = start or await reader.readexactly(4)
     missing = 4 + int.from_bytes(start[:3], "little") - len(start)

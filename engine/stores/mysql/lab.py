@@ -39,7 +39,7 @@ TIMEOUT = 2.0  # seconds for a server to answer
 
 class _Mysqld(Program):
     def find(self) -> str | None:
-        """MariaDB installs a link of the same name."""
+        """Returns the path of MySQL's mysqld, and skips MariaDB's link of the same name."""
         paths = map(Program.find, (self, replace(self, commands=())))
         return next((path for path in paths if path and "mariadb" not in os.path.realpath(path)), None)
 
@@ -77,7 +77,7 @@ class Mysql(Mariadb):
 
 
 async def _follows(node: Server) -> bool | None:
-    """None where it does not answer, or lacks the database."""
+    """Returns whether the server replicates, or None if it does not answer or lacks the database."""
     try:
         async with asyncio.timeout(TIMEOUT):
             options = {"host": node.host, "port": node.port, "user": "root", "db": DATABASE}

@@ -21,7 +21,11 @@ async def read(node: Node) -> Membership:
     extras.need(node.kind)
     try:
         async with connect_member(mariadb_options(node.connection, node.host, node.port, "", "")) as member:
-            found = await _in_galera(member) or await _in_group(member) or await _in_replication(member)
+            found = (
+                await _galera_membership(member)
+                or await _group_membership(member)
+                or await _replication_membership(member)
+            )
             (identity,) = await member.server.ask(IDENTITY)
     except ServerError as error:
         raise Lost(str(error)) from None
@@ -31,7 +35,7 @@ async def read(node: Node) -> Membership:
     )
 
 
-async def _in_galera(member: Member) -> Membership | None:
+async def _galera_membership(member: Member) -> Membership | None:
     status = dict(await member.rows_if_allowed("SHOW GLOBAL STATUS LIKE 'wsrep%'"))
     if not (member.all_write and status.get("wsrep_cluster_state_uuid")):
         return None
@@ -51,7 +55,7 @@ async def _in_galera(member: Member) -> Membership | None:
     )
 
 
-async def _in_group(member: Member) -> Membership | None:
+async def _group_membership(member: Member) -> Membership | None:
     if member.expel_timeout is None:
         return None
     ((group,),) = await member.server.ask("SELECT @@group_replication_group_name")
@@ -67,11 +71,11 @@ async def _in_group(member: Member) -> Membership | None:
     )
 
 
-async def _in_replication(member: Member) -> Membership:
+async def _replication_membership(member: Member) -> Membership:
     channels = await member.channels()
     if channels is None:
         raise Lost("the database user is not allowed to see the status of replication")
-    members = [*(channel.source for channel in channels), *await _replicas(member)]
+    members = [*(channel.source for channel in channels), *await _replica_addresses(member)]
     if not (members or await member.is_followed()):
         return Membership()
     is_replica = bool(channels and await member.why_not_source())
@@ -81,8 +85,8 @@ async def _in_replication(member: Member) -> Membership:
     )
 
 
-async def _replicas(member: Member) -> list[str]:
-    """MySQL lists no host for a replica without `report_host`, so its connection must show it."""
+async def _replica_addresses(member: Member) -> list[str]:
+    """Returns the replicas' addresses. For one without `report_host`, the host comes from its connection."""
     rows = await member.rows_if_allowed("SHOW REPLICAS") or await member.rows_if_allowed("SHOW SLAVE HOSTS")
     ports = {row[2] for row in rows if not row[1]}
     readers = await member.rows_if_allowed(READERS) if ports else []

@@ -14,8 +14,8 @@ from engine.probes import (
     Reading,
     Session,
     View,
-    identity,
     nodes_param,
+    normalize_address,
     unanswered,
 )
 from engine.records.samples import Status
@@ -63,7 +63,7 @@ class Mysql(Probe):
     def session(self, node: Node) -> Session:
         extras.need(REGISTRY.name_of(type(self)))
         options = mariadb_options(node.connection, node.host, node.port, self.user, self.password)
-        return _Session(self.check, options, identity(node.own_address), node.name == ENTRY)
+        return _Session(self.check, options, normalize_address(node.own_address), node.name == ENTRY)
 
 
 @dataclass(eq=False)
@@ -77,8 +77,8 @@ class _Session(Session, Leads):
     idle: list[Member] = field(default_factory=list)
 
     @asynccontextmanager
-    async def _member(self) -> AsyncIterator[Member]:
-        """Raises Lost."""
+    async def _borrow_member(self) -> AsyncIterator[Member]:
+        """Lends an idle or new connection to the server, and closes it after an error. Raises Lost."""
         member = self.idle.pop() if self.idle else None
         server = None
         try:
@@ -95,7 +95,7 @@ class _Session(Session, Leads):
 
     async def look(self) -> Reading:
         try:
-            async with self._member() as member:
+            async with self._borrow_member() as member:
                 if self.check == "select":
                     await member.server.ask(QUERIES["select"])
                     return GOOD
@@ -107,28 +107,28 @@ class _Session(Session, Leads):
         return Reading(False, why_not, Status.STANDBY) if why_not else GOOD
 
     async def view(self) -> View:
-        async with self._member() as member:
+        async with self._borrow_member() as member:
             if member.all_write:
                 await member.server.ask(QUERIES["select"])
                 return View(self.me, None)
             if await member.why_not_source():
-                return await self._of_replica(member)
+                return await self._replica_view(member)
             written = await member.written()
         log, position = written or ("", None)
         return View(self.me, self.me, position=position, log=log)
 
-    async def _of_replica(self, member: Member) -> View:
+    async def _replica_view(self, member: Member) -> View:
         channels = await member.channels()
         if not channels:
             return View(self.me, None, follows=await member.replicates())
         channel = channels[0]
-        source = identity(channel.source) if channel.receiver == "Yes" else None
+        source = normalize_address(channel.source) if channel.receiver == "Yes" else None
         log, position = channel.applied
         behind = "" if channel.applies else f"it has stopped applying changes. {channel.error}".rstrip(". ")
         return View(self.me, source, None, position, log, bool(source), behind, is_delayed=channel.delay > 0)
 
     async def _follower(self) -> Follower:
-        async with self._member() as member:
+        async with self._borrow_member() as member:
             delay = max((channel.delay for channel in await member.channels() or ()), default=0)
             if any(value == "ON" for _, value in await member.server.ask(SEMI_SYNC)):
                 return Follower(FollowerKind.SYNCHRONOUS, delay=delay)
@@ -136,13 +136,13 @@ class _Session(Session, Leads):
 
     async def version(self) -> str:
         try:
-            async with self._member() as member:
+            async with self._borrow_member() as member:
                 return member.product
         except Lost:
             return ""
 
     async def failover(self) -> Failover | None:
-        async with self._member() as member:
+        async with self._borrow_member() as member:
             if member.expel_timeout is not None:
                 return mysql_facts.group_failover(member.expel_timeout)
             if member.all_write:
@@ -153,7 +153,7 @@ class _Session(Session, Leads):
     async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
         wanted = (*names, "wsrep_provider_options")
         query = f"SHOW GLOBAL VARIABLES WHERE Variable_name IN ({', '.join(['%s'] * len(wanted))})"
-        async with self._member() as member:
+        async with self._borrow_member() as member:
             found: Json = dict(await member.server.ask(query, *wanted))
         if member.is_galera:
             found[SETUP] = mysql_facts.GALERA

@@ -38,7 +38,7 @@ class Mysql:
 
     @classmethod
     async def connect(cls, options: Options) -> Self:
-        """A refused login raises ServerError."""
+        """Opens a connection. Raises ServerError for a refused login, and Lost for other failures."""
         import asyncmy  # not above: it is an extra
 
         address = options["host"], options["port"]
@@ -48,7 +48,7 @@ class Mysql:
             await handshakes.complete(address, connection.connect(), lambda: connection._transport)
             return cls(connection)
         except (asyncmy.errors.Error, OSError, EOFError, RuntimeError) as error:
-            raise _translated(error) from None
+            raise _translate_error(error) from None
 
     async def execute(self, query: str, *values: Any) -> Reply:
         import asyncmy
@@ -60,14 +60,14 @@ class Mysql:
                 rows = list(await cursor.fetchall()) if columns else []
                 return Reply(rows, columns, int(changed), cursor.lastrowid or 0)
         except (asyncmy.errors.Error, OSError, EOFError, RuntimeError) as error:
-            raise _translated(error) from None
+            raise _translate_error(error) from None
 
     async def ask(self, query: str, *values: Any) -> Rows:
         return (await self.execute(query, *values)).rows
 
     @property
     def is_open(self) -> bool:
-        """Makes the check with which asyncmy's pool discards a connection."""
+        """Whether the connection is usable, by the same check that asyncmy's pool makes."""
         return not self._connection._stream_broken
 
     @property
@@ -75,13 +75,13 @@ class Mysql:
         return bool(self._connection.get_transaction_status())
 
     def close(self) -> None:
-        """A pending call raises Lost at once, and the server rolls its transaction back."""
+        """Closes the connection. A pending call raises Lost, and the server rolls its transaction back."""
         self._connection.close()
 
 
 @cache
 def _quiet_cursor() -> type:
-    """asyncmy's own cursor fetches the warnings of each statement, which takes a round trip, and logs them."""
+    """Returns a cursor class that skips asyncmy's extra round trip for each statement's warnings."""
     from asyncmy.cursors import Cursor
 
     async def ignore(cursor: object, connection: object) -> None:
@@ -90,14 +90,14 @@ def _quiet_cursor() -> type:
     return type("QuietCursor", (Cursor,), {"_show_warnings": ignore})
 
 
-def _translated(error: Exception) -> ServerError | Lost:
+def _translate_error(error: Exception) -> ServerError | Lost:
     code = error.args[0] if error.args and not isinstance(error, OSError) else None
     if isinstance(code, int) and code >= 1000 and code not in CLIENT_ERRORS:
-        return ServerError(why(error), code)
-    return Lost(why(error))
+        return ServerError(describe_error(error), code)
+    return Lost(describe_error(error))
 
 
-def why(error: BaseException) -> str:
+def describe_error(error: BaseException) -> str:
     """The first line of the error, or what to do about it where that is known."""
     code, text = (error.args[0] if error.args else 0), str(error.args[-1] if error.args else "")
     if code == ACCESS_DENIED:

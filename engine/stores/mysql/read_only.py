@@ -11,7 +11,7 @@ from engine.stores.mysql.blocking import Servers
 from engine.stores.mysql.protocol import Rows, ServerError
 from engine.stores.mysql.rights import missing_rights
 from engine.stores.mysql.role import Member, is_on
-from engine.target import Node, identity
+from engine.target import Node, normalize_address
 from engine.target.capabilities import Captured
 
 DENIED = 1044
@@ -27,17 +27,17 @@ def _ask(captured: Captured, query: str, *values: Any) -> Rows:
     return Servers.of(captured).ask(captured["me"], lambda member: member.server.ask(query, *values))
 
 
-def _place(node: Node, database: str) -> Captured:
-    return {"me": identity(node.own_address), **Servers(connection_to(node, database)).captured}
+def _capture_server(node: Node, database: str) -> Captured:
+    return {"me": normalize_address(node.own_address), **Servers(connection_to(node, database)).captured}
 
 
 class MysqlStore:
     def capture_lock(self, node: Node, table: str, database: str) -> Captured:
-        """The server checks the right before the name, so a table that does not exist shows it without a lock."""
+        """Records the table, and checks the right to lock it on a table that does not exist. Raises Refused."""
         if not table:
             raise Refused(f"Can't lock a table of {node.name}: no table is specified.", "Set `table`.")
         *schema, name = (f"`{part.strip('`').replace('`', '``')}`" for part in table.split(".", 1))
-        captured = {**_place(node, database), "table": ".".join((*schema, name))}
+        captured = {**_capture_server(node, database), "table": ".".join((*schema, name))}
         _ask(captured, f"SELECT 1 FROM {captured['table']} LIMIT 0")
 
         async def may_lock(member: Member) -> bool:
@@ -56,7 +56,7 @@ class MysqlStore:
     def hold_lock(
         self, captured: Captured, mark: str, alive: Callable[[], bool], ready: Callable[[], None]
     ) -> None:
-        """A named lock shows other sessions that this one is still there."""
+        """Locks the table while `alive()`. A named lock shows other sessions that the holder is there."""
 
         async def hold(member: Member) -> None:
             await member.server.execute(f"SET lock_wait_timeout = {LOCK_TIMEOUT}, wait_timeout = {LEASE}")
@@ -74,15 +74,15 @@ class MysqlStore:
 
     def unlock(self, captured: Captured, mark: str) -> None:
         if holder := _ask(captured, "SELECT IS_USED_LOCK(%s)", f"chaosboard {mark}")[0][0]:
-            _kill(captured, [holder])
+            _kill_sessions(captured, [holder])
 
     def offers_tls(self, node: Node) -> bool:
-        rows = _ask(_place(node, ""), "SHOW GLOBAL STATUS LIKE 'Ssl_accepts'")
+        rows = _ask(_capture_server(node, ""), "SHOW GLOBAL STATUS LIKE 'Ssl_accepts'")
         return any(int(accepted) for _, accepted in rows)
 
     def capture_sessions(self, node: Node, user: str, database: str) -> Captured:
-        """The setting reaches the new sessions of all users, so the rollback must be able to see and end them all."""
-        captured = _place(node, database)
+        """Records the setting and scope of the fault. Raises Refused unless the login can end all sessions."""
+        captured = _capture_server(node, database)
         setting, value = min(_ask(captured, SETTINGS))
         if is_on(value):
             raise Refused(f"{setting} is already on in {node.name}.", "Turn it off first.")
@@ -111,13 +111,16 @@ class MysqlStore:
         return is_on(min(_ask(captured, SETTINGS))[1])
 
     def sessions(self, captured: Captured) -> list[str]:
-        """Sessions of chaosboard's own login count only while no other user has one."""
+        """Returns the ids of the targeted sessions. chaosboard's own login counts only if no other has one."""
         selected = [session for session in _all_sessions(captured) if _is_selected(captured, session)]
         of_others = [session for session in selected if session.user != captured.get("own")]
         return [str(session.id) for session in of_others or selected]
 
     def exposed_sessions(self, captured: Captured) -> list[str]:
-        """In an undo record of 0.3.0, any session may be newer than the fault."""
+        """Returns the ids of the targeted sessions, and of all that opened since the fault began.
+
+        In an undo record of 0.3.0, any session may be newer than the fault.
+        """
         if _has_restarted(captured):
             return []
         return [
@@ -127,6 +130,8 @@ class MysqlStore:
         ]
 
     def write_marker(self, captured: Captured) -> str:
+        """Returns the database's last write time, or "" while sessions older than the fault could write."""
+
         async def last_write(member: Member) -> Rows:
             with suppress(ServerError):  # only MySQL 8 caches the statistics
                 await member.server.execute("SET information_schema_stats_expiry = 0")
@@ -138,7 +143,7 @@ class MysqlStore:
         return str(Servers.of(captured).ask(captured["me"], last_write, LEASE))
 
     def end_sessions(self, captured: Captured, sessions: Sequence[str]) -> None:
-        _kill(captured, [int(id) for id in self.exposed_sessions(captured) if id in sessions])
+        _kill_sessions(captured, [int(id) for id in self.exposed_sessions(captured) if id in sessions])
 
 
 class _Session(NamedTuple):
@@ -158,7 +163,7 @@ def _is_selected(captured: Captured, session: _Session) -> bool:
 
 
 def _has_restarted(captured: Captured) -> bool:
-    """A restart ends the setting and all sessions, and the server then gives their ids to new sessions."""
+    """Returns whether the server restarted since the capture, which ends the fault and reuses session ids."""
 
     async def started_at(member: Member) -> int:
         ((now,),) = await member.server.ask("SELECT unix_timestamp()")  # first, so a delay fakes no restart
@@ -169,7 +174,7 @@ def _has_restarted(captured: Captured) -> bool:
     return began is not None and Servers.of(captured).ask(captured["me"], started_at) > began
 
 
-def _kill(captured: Captured, sessions: Sequence[int]) -> None:
+def _kill_sessions(captured: Captured, sessions: Sequence[int]) -> None:
     async def kill(member: Member) -> None:
         for id in sessions:
             with suppress(ServerError):  # it has ended, or the read-back shows that it is left

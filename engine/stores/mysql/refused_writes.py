@@ -29,7 +29,7 @@ class MySql(Session):
     def __init__(self, greeting: bytes) -> None:
         super().__init__()
         self._names = mysql.MySql()
-        self._capabilities = _offered(greeting)
+        self._capabilities = _server_capabilities(greeting)
         self._has_logged_in = self._has_sent_command = False
         self._last_prepared = b""
         self._rest = bytearray()
@@ -37,6 +37,7 @@ class MySql(Session):
         self._plain = bytearray()  # their content
 
     def sent(self, data: bytes) -> bytes:
+        """Returns the client's data for the server, with each write replaced by a failing statement."""
         if not self._has_logged_in:
             self._read_login(data)
         self._has_sent_command |= data[3:4] == b"\0"  # the packets of a login have higher numbers
@@ -48,7 +49,9 @@ class MySql(Session):
         while len(self._rest) >= (size := head + int.from_bytes(self._rest[:3], "little")):
             frame = bytes(self._rest[:size])
             del self._rest[:size]
-            passed.append(self._guarded(frame) if head == _HEAD else self._guarded_compressed(frame))
+            passed.append(
+                self._refuse_if_write(frame) if head == _HEAD else self._refuse_compressed_writes(frame)
+            )
         return b"".join(passed)
 
     def _read_login(self, data: bytes) -> None:
@@ -59,8 +62,8 @@ class MySql(Session):
         elif self._capabilities & (_ZSTD | _ZLIB) == _ZSTD:
             self.why_unread = "they are compressed with zstd"
 
-    def _guarded(self, packet: bytes) -> bytes:
-        """Returns the packet, or the refusal in its place."""
+    def _refuse_if_write(self, packet: bytes) -> bytes:
+        """Returns the packet unchanged, or for a write, a statement that raises the read-only error."""
         if packet[3] != 0 or not _HEAD < len(packet) < _MAX_PACKET or not self._writes(packet):
             self.asks_role |= bool(_ROLE.search(packet))
             return packet
@@ -69,14 +72,17 @@ class MySql(Session):
         body = bytes([mysql.QUERY]) + no_attributes + _SIGNAL
         return len(body).to_bytes(3, "little") + b"\0" + body
 
-    def _guarded_compressed(self, frame: bytes) -> bytes:
-        """Holds the frames of a command until it is complete. A refusal keeps their number, which the reply continues."""
+    def _refuse_compressed_writes(self, frame: bytes) -> bytes:
+        """Buffers compressed frames until a command is complete, and returns them with writes refused.
+
+        A refusal keeps the number of frames, since the server's reply continues their sequence.
+        """
         self._frames.append(frame)
-        self._plain += _content(frame)
-        if (packets := _packets(self._plain)) is None:
+        self._plain += _decompress_frame(frame)
+        if (packets := _split_packets(self._plain)) is None:
             return b""
         frames, self._frames, self._plain = self._frames, [], bytearray()
-        guarded = [self._guarded(packet) for packet in packets]
+        guarded = [self._refuse_if_write(packet) for packet in packets]
         if guarded == packets:
             return b"".join(frames)
         plain, last = b"".join(guarded), len(frames) - 1
@@ -87,7 +93,7 @@ class MySql(Session):
         )
 
     def _writes(self, packet: bytes) -> bool:
-        """MariaDB's clients execute the statement that they prepared last without waiting for its number."""
+        """Returns whether the packet writes. MariaDB's clients may execute the last prepared one without its id."""
         command = packet[_HEAD]
         if command == _BULK:  # only writes can be sent in bulk
             return True
@@ -98,9 +104,9 @@ class MySql(Session):
         return _is_write(self._names, packet)
 
     def answered(self, data: bytes) -> bytes:
-        """Only the reply to a prepare matters, and that begins with a frame."""
+        """Passes the server's data on, and learns the ids of prepared statements from it."""
         is_compressed = self._has_sent_command and self._capabilities & _ZLIB
-        self._names.answered(_content(data) if is_compressed else data)
+        self._names.answered(_decompress_frame(data) if is_compressed else data)
         return data
 
 
@@ -110,14 +116,14 @@ def _is_write(names: mysql.MySql, packet: bytes) -> bool:
     return False
 
 
-def _offered(greeting: bytes) -> int:
-    """The server's capabilities. They follow its version, the connection's id and a part of the salt."""
+def _server_capabilities(greeting: bytes) -> int:
+    """Reads the capability flags from the server's greeting, after its version, id and salt."""
     at = greeting.find(b"\0", _HEAD + 1) + 14
     return int.from_bytes(greeting[at : at + 2] + greeting[at + 5 : at + 7], "little")
 
 
-def _content(frame: bytes) -> bytes:
-    """Of a frame of the compressed protocol, or of its beginning. Short ones are sent as they are."""
+def _decompress_frame(frame: bytes) -> bytes:
+    """Returns the content of a compressed frame or of its beginning. Short frames are not compressed."""
     if frame[_HEAD:_COMPRESSED_HEAD] == bytes(3):
         return frame[_COMPRESSED_HEAD:]
     try:
@@ -126,8 +132,8 @@ def _content(frame: bytes) -> bytes:
         return b""
 
 
-def _packets(plain: bytearray) -> list[bytes] | None:
-    """None while the last one is incomplete."""
+def _split_packets(plain: bytearray) -> list[bytes] | None:
+    """Splits the data into packets, or returns None while the last one is incomplete."""
     packets, at = [], 0
     while at < len(plain):
         end = at + _HEAD + int.from_bytes(plain[at : at + 3], "little")

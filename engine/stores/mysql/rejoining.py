@@ -32,21 +32,22 @@ class MysqlRejoin(Rejoin):
     def capture(
         self, node: Node, peers: Sequence[Node], launch: Launch | None, settings: list[str]
     ) -> Captured:
+        """Checks that a restart would not found a second cluster, and records a Galera member's start command."""
         variables = _variables(node) if peers or (launch and galera.is_member(launch)) else {}
         _refuse_new_group(node, variables, may_change=launch is not None)
-        configured = start_settings.matching(CLUSTER_ADDRESS, settings)
+        configured = start_settings.find_matches(CLUSTER_ADDRESS, settings)
         address = (
             configured[-1].partition("=")[2] if configured else variables.get("wsrep_cluster_address", "")
         )
         founds = bool(NO_PEERS.fullmatch(address))
         if not launch or not galera.is_member(launch):
             if founds and peers:
-                raise _no_peers(node)
+                raise _no_peers_error(node)
             return {}
-        launch = start_settings.without(START_POSITION, launch)
+        launch = start_settings.remove_matches(START_POSITION, launch)
         if founds and (peers or galera.has_peers(launch)):
             if not (addresses := ",".join(filter(None, map(_group_address, peers)))):
-                raise _no_peers(node)
+                raise _no_peers_error(node)
             launch["argv"] = [*launch["argv"], f"--wsrep-cluster-address=gcomm://{addresses}"]
         return {"how": launch, "galera": galera.capture(node, peers, launch)}
 
@@ -84,7 +85,7 @@ def _variables(node: Node) -> dict[str, str]:
 
 
 def _rows(node: Node, statement: str) -> list[tuple[str, str]]:
-    """Empty without a login or a client."""
+    """Runs a statement on the node. Returns no rows if there is no login or no client library."""
     with suppress(EngineError, ImportError):
         return list(
             Servers(node.connection).ask(node.own_address, lambda member: member.server.ask(statement))
@@ -93,7 +94,7 @@ def _rows(node: Node, statement: str) -> list[tuple[str, str]]:
 
 
 def _refuse_new_group(node: Node, variables: dict[str, str], *, may_change: bool) -> None:
-    """The setting may come from SET PERSIST, or from a file that the command does not name."""
+    """Raises Refused if the server would bootstrap a new group, also by SET PERSIST or an unnamed file."""
     bootstraps = all(is_on(variables.get(name, "OFF")) for name in (BOOTSTRAP, ON_BOOT))
     if bootstraps and not (may_change and _rows(node, BOOTSTRAP_OPTION)):
         raise Refused(
@@ -107,10 +108,10 @@ def _group_address(peer: Node) -> str:
     options = _variables(peer).get("wsrep_provider_options", "")
     host = re.search(r"\bbase_host = ([^;]+)", options)
     port = re.search(r"\bgmcast\.listen_addr = [^;]*:(\d+)", options)
-    return listening.reached(host[1].strip("[]"), int(port[1])) if host and port else ""
+    return listening.reachable_address(host[1].strip("[]"), int(port[1])) if host and port else ""
 
 
-def _no_peers(node: Node) -> Refused:
+def _no_peers_error(node: Node) -> Refused:
     return Refused(
         f"{node.name} would start a second cluster: its wsrep_cluster_address is `gcomm://`.",
         "List the other nodes there, and restart it.",

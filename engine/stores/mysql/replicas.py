@@ -26,7 +26,7 @@ class MysqlReplication(Replication[Committed]):
     member_at: Callable[[Connection], AbstractAsyncContextManager[Member]]
 
     async def lineage(self, connection: Connection) -> str:
-        """Only a read-only server without any source is known to stand alone."""
+        """Returns `alone` for a read-only server without any source, and "" otherwise."""
         async with self.member_at(connection) as member:
             if member.all_write or await member.replicates() or await member.channels() != []:
                 return ""
@@ -71,7 +71,10 @@ def _require_synced(own: dict[str, str], leader: dict[str, str]) -> None:
 
 
 async def _has_applied(member: Member, goal: Committed) -> bool:
-    """Every user may read GTIDs. Positions in the binary log need a privilege, and hold for direct replicas only."""
+    """Returns whether the replica has reached `goal`, by GTIDs or else by its binary log position.
+
+    Every user may read GTIDs. Log positions need a privilege, and hold for direct replicas only.
+    """
     if goal.gtids and member.is_mariadb:
         ((applied,),) = await member.server.ask("SELECT @@gtid_slave_pos")
         own = _sequence_numbers(applied)
@@ -90,7 +93,7 @@ async def _has_applied(member: Member, goal: Committed) -> bool:
 
 
 def _sequence_numbers(gtids: str) -> dict[str, int]:
-    """By domain and server, from a MariaDB position such as `0-1-17,1-2-5`."""
+    """Parses a MariaDB position such as `0-1-17,1-2-5` into numbers by domain and server."""
     parts = [gtid.rpartition("-") for gtid in gtids.split(",") if gtid]
     return {origin: int(number) for origin, _, number in parts}
 

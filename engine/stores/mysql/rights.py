@@ -9,7 +9,7 @@ _GLOBAL_GRANT = re.compile(r"GRANT (.+?) ON \*\.\* TO ")
 
 
 async def missing_rights(member: Member, setting: str) -> list[str]:
-    """By their names on this server. `setting` must be off: setting it again changes nothing and shows the right."""
+    """Returns the privileges that the read-only fault needs and the login lacks. `setting` must be off."""
     held = await _global_grants(member)
     has_dynamic_rights = not member.is_mariadb and member.version >= (8, 0, 16)
     to_kill = "CONNECTION ADMIN" if member.is_mariadb else "CONNECTION_ADMIN"
@@ -31,6 +31,6 @@ async def missing_rights(member: Member, setting: str) -> list[str]:
 
 
 async def _global_grants(member: Member) -> set[str]:
-    """The server includes those of the active roles."""
+    """Returns the login's global privileges, including those of its active roles."""
     grants = (_GLOBAL_GRANT.match(line) for (line,) in await member.server.ask("SHOW GRANTS"))
     return {name.strip() for grant in grants if grant for name in grant[1].split(",")}

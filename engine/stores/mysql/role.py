@@ -101,6 +101,7 @@ class Member:
 
     @classmethod
     async def of(cls, server: Mysql) -> Self:
+        """Reads the server's variables and returns a Member for the connection."""
         try:
             variables: dict[str, str] = dict(await server.ask(VARIABLES))
         except ServerError as error:  # other products speak this protocol too
@@ -146,21 +147,21 @@ class Member:
         return Role(await self.why_not_source(), await self.is_followed(), store)
 
     async def why_not_source(self) -> str:
-        """A replica is writable unless told otherwise, so `read_only` alone does not decide."""
+        """Returns why writes don't belong on this server, or "". A replica may well have `read_only` off."""
         if await self.is_read_only():
             return "it is read-only"
         if self._is_galera:
             return "" if (await self._status()).get("wsrep_ready") == "ON" else "it is not ready for writes"
-        if self._group and (states := await self._told(GROUP_STATES)):
+        if self._group and (states := await self._query_if_allowed(GROUP_STATES)):
             unreachable = [state for row in states for state in row.values()].count("UNREACHABLE")
             if unreachable * 2 >= len(states):
                 return "it has no majority in its group"
-        return await self._why_not_in_ring() if await self._applies() else ""
+        return await self._why_not_in_ring() if await self._is_applying() else ""
 
     async def _why_not_in_ring(self) -> str:
-        """Two sources may replicate from each other. Any other reader of its log leaves a replica a replica."""
-        is_new = not self.is_mariadb and self._replica == "REPLICA"
-        replicas = await self._told("SHOW REPLICAS" if is_new else "SHOW SLAVE HOSTS")
+        """Returns that the server is a replica, or "" if its own source replicates from it too."""
+        is_new = not self.is_mariadb and self._replica_keyword == "REPLICA"
+        replicas = await self._query_if_allowed("SHOW REPLICAS" if is_new else "SHOW SLAVE HOSTS")
         channels = await self.channels() if replicas else []
         if replicas is None or channels is None:
             hint = f"; if its source replicates from it, grant {RING_PRIVILEGES[self.is_mariadb]}"
@@ -171,18 +172,22 @@ class Member:
     async def rejoins_group(self) -> bool:
         """Whether it joins its group by itself after a start. Until then, Group Replication keeps it read-only."""
         return (
-            bool(self._group) and await self._starts_with(ON_BOOT) and not await self._starts_with(BOOTSTRAP)
+            bool(self._group)
+            and await self._is_on_at_next_start(ON_BOOT)
+            and not await self._is_on_at_next_start(BOOTSTRAP)
         )
 
-    async def _starts_with(self, variable: str) -> bool:
-        """Whether it is known to be on at the next start. SET GLOBAL does not last until then."""
-        if persisted := await self._told(PERSISTED_VALUE, variable):
+    async def _is_on_at_next_start(self, variable: str) -> bool:
+        """Returns whether the variable is surely on after a restart, which SET GLOBAL does not outlast."""
+        if persisted := await self._query_if_allowed(PERSISTED_VALUE, variable):
             return is_on(persisted[0]["value"])
-        return is_on(self._variables.get(variable, "OFF")) and not await self._told(SET_SINCE_START, variable)
+        return is_on(self._variables.get(variable, "OFF")) and not await self._query_if_allowed(
+            SET_SINCE_START, variable
+        )
 
     async def group_state(self) -> str | None:
-        """Such as ONLINE or RECOVERING, and ALONE without other members. None if the user may not see it."""
-        if (members := await self._told(GROUP_MEMBERS)) is None:
+        """Returns its state in its group, such as ONLINE, RECOVERING or ALONE, or None without the right."""
+        if (members := await self._query_if_allowed(GROUP_MEMBERS)) is None:
             return None
         state = next((str(member["state"]) for member in members if member["own"]), "OFFLINE")
         return "ALONE" if state == "ONLINE" and len(members) == 1 else state
@@ -195,28 +200,28 @@ class Member:
         """The option that starts it read-only; "" where SET PERSIST has made a setting that overrides any."""
         if self.is_mariadb:
             return READ_ONLY_OPTIONS[0]
-        persisted = await self._told(PERSISTED) or []
+        persisted = await self._query_if_allowed(PERSISTED) or []
         return READ_ONLY_OPTIONS[1] if all(is_on(row["value"]) for row in persisted) else ""
 
     async def is_followed(self) -> bool:
         if self.is_mariadb:
             return int((await self._status()).get("Slaves_connected") or 0) > 0
-        return bool(await self._told(DUMP_THREADS))
+        return bool(await self._query_if_allowed(DUMP_THREADS))
 
     async def replicates(self) -> bool:
-        """For a user who may not see `channels`. Whether the source is connected can't be told then."""
-        return bool(self._group) or await self._applies()
+        """Returns whether the server applies changes from another. It needs no privilege, unlike `channels`."""
+        return bool(self._group) or await self._is_applying()
 
     async def channels(self) -> list[Channel] | None:
-        """None without the privilege REPLICATION CLIENT, which MariaDB calls REPLICA MONITOR."""
-        statement = "SHOW ALL SLAVES STATUS" if self.is_mariadb else f"SHOW {self._replica} STATUS"
-        rows = await self._told(statement)
-        return None if rows is None else [_channel(row) for row in rows]
+        """Returns the replica's links to its sources, or None without REPLICATION CLIENT or REPLICA MONITOR."""
+        statement = "SHOW ALL SLAVES STATUS" if self.is_mariadb else f"SHOW {self._replica_keyword} STATUS"
+        rows = await self._query_if_allowed(statement)
+        return None if rows is None else [_parse_channel(row) for row in rows]
 
     async def written(self) -> Position | None:
         """The end of its binary log; None without one, or without the privilege REPLICATION CLIENT."""
         is_new = not self.is_mariadb and self._version >= (8, 2)
-        rows = await self._told("SHOW BINARY LOG STATUS" if is_new else "SHOW MASTER STATUS")
+        rows = await self._query_if_allowed("SHOW BINARY LOG STATUS" if is_new else "SHOW MASTER STATUS")
         if not rows:
             return None
         return Position(f"{self._variables['server_id']} {rows[0]['File']}", int(rows[0]["Position"]))
@@ -224,21 +229,25 @@ class Member:
     async def set_receiver(self, channel: str, *, runs: bool) -> None:
         """Starts or stops the I/O thread of a channel. Idempotent."""
         verb = "START" if runs else "STOP"
-        which = "SLAVE %s IO_THREAD" if self.is_mariadb else f"{self._replica} IO_THREAD FOR CHANNEL %s"
+        which = (
+            "SLAVE %s IO_THREAD" if self.is_mariadb else f"{self._replica_keyword} IO_THREAD FOR CHANNEL %s"
+        )
         await self.server.execute(f"{verb} {which}", channel)
 
     @property
-    def _replica(self) -> str:
+    def _replica_keyword(self) -> str:
         return "REPLICA" if self._version >= (8, 0, 22) else "SLAVE"
 
-    async def _applies(self) -> bool:
+    async def _is_applying(self) -> bool:
         if self.is_mariadb:
             return int((await self._status()).get("Slaves_running") or 0) > 0
         channels = await self.channels()
         return await self._reaches_position() if channels is None else any(c.applies for c in channels)
 
     async def _reaches_position(self) -> bool:
-        """Every user may wait for a position in the source's log. The result is NULL unless the SQL thread runs.
+        """Returns whether the SQL thread runs, by waiting for a log position, which needs no privilege.
+
+        The wait also returns NULL for a wrong log name, so it tries the usual names and the server's own.
 
         It is also NULL for the wrong name of that log, which is taken to be a usual one or the server's own.
         """
@@ -246,7 +255,9 @@ class Member:
         own = PurePath(self._variables.get("log_bin_basename") or USUAL_LOGS[0]).name
         files = [f"{name}.0" for name in dict.fromkeys((own, *USUAL_LOGS))]
         try:
-            rows = await self._told("SELECT " + ", ".join([f"{function}(%s, 0, 0.001)"] * len(files)), *files)
+            rows = await self._query_if_allowed(
+                "SELECT " + ", ".join([f"{function}(%s, 0, 0.001)"] * len(files)), *files
+            )
         except ServerError as error:
             if error.code == SEVERAL_CHANNELS:
                 return True
@@ -258,9 +269,9 @@ class Member:
 
     async def rows_if_allowed(self, statement: str) -> list[Any]:
         """Returns no rows if the user lacks the privilege, or the server lacks the statement."""
-        return [tuple(row.values()) for row in await self._told(statement) or ()]
+        return [tuple(row.values()) for row in await self._query_if_allowed(statement) or ()]
 
-    async def _told(self, statement: str, *values: str) -> list[dict[str, Any]] | None:
+    async def _query_if_allowed(self, statement: str, *values: str) -> list[dict[str, Any]] | None:
         """The rows by the names of their columns; None where the server does not tell this user."""
         if statement in self._not_told:
             return None
@@ -281,7 +292,7 @@ async def connect_member(options: Options) -> AsyncIterator[Member]:
         yield await Member.of(server)
 
 
-def _channel(row: dict[str, Any]) -> Channel:
+def _parse_channel(row: dict[str, Any]) -> Channel:
     row = {name.replace("Master", "Source").replace("Slave", "Replica"): value for name, value in row.items()}
     log = f"{row['Source_Server_Id']} {row['Relay_Source_Log_File']}"
     return Channel(

@@ -2,7 +2,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Self
 
-from engine.drivers.shared.roles import Roles, answer
+from engine.drivers.shared.roles import Roles, ask_or_none
 from engine.formats.json_object import Json
 from engine.stores.mysql.blocking import Servers
 from engine.stores.mysql.role import READ_ONLY_OPTIONS, Member
@@ -20,6 +20,7 @@ class MariadbRoles(Roles):
 
     @classmethod
     def of(cls, captured: Captured) -> Self:
+        """Restores the roles from an undo record, with defaults for what older records lack."""
         before = captured.get("before") or {"read_only": list(captured["followers"]), "option": "--read-only"}
         return replace(super().of(captured), before=before)
 
@@ -34,7 +35,9 @@ class MariadbRoles(Roles):
 
     def followers(self, me: str, peers: Sequence[str]) -> list[str]:
         followers = super().followers(me, peers)
-        self.before["read_only"] = [address for address in followers if answer(self._is_read_only, address)]
+        self.before["read_only"] = [
+            address for address in followers if ask_or_none(self._is_read_only, address)
+        ]
         self.before["option"] = Servers(self.connection).ask(me, Member.read_only_option)
         rejoins = Servers(self.connection).ask(me, Member.rejoins_group)
         if followers and rejoins:

@@ -4,7 +4,7 @@ import re
 from dataclasses import replace
 
 from engine.target.urls.dialect import Dialect, Parts
-from engine.target.urls.values import one_of, same, switch, whole
+from engine.target.urls.values import identity_mapping, one_of, switch, whole
 
 _MYSQL_MODES = {
     "disable": "DISABLED",
@@ -13,7 +13,10 @@ _MYSQL_MODES = {
     "verify-full": "VERIFY_IDENTITY",
     "PREFERRED": None,
 }
-_SSL_MODE = ("ssl-mode", one_of(same("DISABLED", "REQUIRED", "VERIFY_CA", "VERIFY_IDENTITY") | _MYSQL_MODES))
+_SSL_MODE = (
+    "ssl-mode",
+    one_of(identity_mapping("DISABLED", "REQUIRED", "VERIFY_CA", "VERIFY_IDENTITY") | _MYSQL_MODES),
+)
 
 
 def _mode_of_switch(value: str) -> str:
@@ -23,8 +26,8 @@ def _mode_of_switch(value: str) -> str:
     return "REQUIRED" if value == "skip-verify" else ""
 
 
-def _milliseconds(value: str) -> str | None:
-    """JDBC's 0 means no timeout."""
+def _ms_to_seconds(value: str) -> str | None:
+    """Converts a JDBC timeout from milliseconds to seconds, or to None for 0, which means no timeout."""
     return f"{int(value) / 1000:.10g}" if whole(value) and int(value) else None
 
 
@@ -32,8 +35,8 @@ class Mysql(Dialect):
     schemes = r"(?:jdbc:|r2dbc:|db\+)?(mysql)2?(?:\+\w+|:([\w-]+))?"
     tls_option = "ssl-mode=VERIFY_IDENTITY"
     synonyms = {
-        "connecttimeout": ("connect_timeout", _milliseconds),
-        "sockettimeout": ("read_timeout", _milliseconds),
+        "connecttimeout": ("connect_timeout", _ms_to_seconds),
+        "sockettimeout": ("read_timeout", _ms_to_seconds),
         **dict.fromkeys(("sslmode", "ssl-mode", "ssl_mode"), _SSL_MODE),
         "sslaccept": ("ssl-mode", one_of({"strict": "VERIFY_IDENTITY", "accept_invalid_certs": "REQUIRED"})),
         "ssl_verify_identity": ("ssl-mode", switch("VERIFY_IDENTITY", None)),
@@ -47,7 +50,7 @@ class Mysql(Dialect):
     }
 
     def plain(self, parts: Parts) -> Parts:
-        """JDBC's mode of failover becomes an option, so that it is named as ignored."""
+        """Converts a driver's URL to a plain one. JDBC's failover mode becomes an option, reported as ignored."""
         if "+srv" in parts.scheme:
             raise ValueError(
                 "chaosboard does not look up the hosts of +srv. List them, as in mysql://a,b/shop."

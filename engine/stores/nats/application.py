@@ -55,6 +55,7 @@ class _Writer(_Session):
         return answer
 
     async def connected(self) -> Any:
+        """Returns the nats-py client, and connects first if it is missing or closed."""
         if self.client is None or self.client.is_closed:
             self.asked = ""
             self.client = await self._connect()

@@ -83,7 +83,7 @@ class _Dataset(Dataset):
         return {"stream": self.stream}
 
     async def serving(self) -> list[str]:
-        """Each server passes requests on to the stream."""
+        """Returns all nodes, since each server forwards requests to the stream."""
         await asyncio.gather(*map(self._learn_name, self.target.nodes))  # while all nodes are up
         return [node.name for node in self.target.nodes]
 
@@ -100,7 +100,7 @@ class _Dataset(Dataset):
         return [node for node in nodes if node not in self.servers or self.servers[node] in members]
 
     async def replica(self, node: str) -> Session:
-        """Writes a key after all others, by which the session knows that it has read the whole copy."""
+        """Returns a session on one server's own copy. A last key, written first, marks the copy's end."""
         await self._learn_name(self.target.node(node))
         server, last = self.servers.get(node, ""), f"{BARRIER}-{secrets.token_hex(4)}"
         async with _Session(self, self.pinned_to(node)) as session:
@@ -147,9 +147,11 @@ class _Dataset(Dataset):
 
         async with self.session(next(self.attempts)) as session:
             try:
-                await session.permitted(act((await session.connected()).jetstream(timeout=ADMIN_TIMEOUT)))
+                await session.await_unless_denied(
+                    act((await session.connected()).jetstream(timeout=ADMIN_TIMEOUT))
+                )
             except (nats.errors.Error, OSError) as error:
-                raise Unknown(_words(error)) from None
+                raise Unknown(_error_text(error)) from None
 
 
 async def _make_async(context: Any, stream: str) -> None:
@@ -194,15 +196,15 @@ class _Session(VersionedKeys):
         try:
             if self.last and call.f in ("read", "get"):
                 return await self._read_unless_gone(call)
-            return await self.permitted(self.perform(call))
+            return await self.await_unless_denied(self.perform(call))
         except asyncio.CancelledError:
             self._forget()
             if self.changing:
                 raise
             raise Failed("no answer in time, and nothing was sent") from None
 
-    async def permitted(self, request: Awaitable[T]) -> T:
-        """The answer. The server reports a denied request apart from it, and never answers."""
+    async def await_unless_denied(self, request: Awaitable[T]) -> T:
+        """Awaits the request. Raises _Denied if the server reports a missing permission, as no answer follows."""
         self.denial = asyncio.timeout(None)
         try:
             async with self.denial:
@@ -220,25 +222,25 @@ class _Session(VersionedKeys):
             self.denial.reschedule(0)
 
     async def at_stream(self, act: Callable[[Stream], Awaitable[T]]) -> T:
-        """Raises Failed, and Unsupported if the login lacks a right."""
+        """Runs `act` on the workload's stream. Raises Failed, or Unsupported if the login lacks a right."""
         import nats
 
         try:
-            return await self.permitted(act(Stream(await self.connected(), self.dataset.stream)))
+            return await self.await_unless_denied(act(Stream(await self.connected(), self.dataset.stream)))
         except _Denied as denied:
             raise Unsupported(str(denied)) from None
         except (nats.errors.Error, OSError) as error:
-            raise Failed(_words(error)) from None
+            raise Failed(_error_text(error)) from None
 
     async def _read_unless_gone(self, call: Call) -> Answer:
         try:
-            return await self.permitted(self._read_last(call))
+            return await self.await_unless_denied(self._read_last(call))
         except _NoResponder:
             await self.at_stream(Stream.members)  # raises Gone
             raise
 
     async def _read_last(self, call: Call) -> Answer:
-        """A deposed leader answers reads until it steps down, but only the real one can acknowledge a write."""
+        """Makes the final read after a barrier write, which a deposed leader can't acknowledge."""
         try:
             revision = await self.put(BARRIER, 1)
         except Unknown as unknown:
@@ -271,13 +273,14 @@ class _Session(VersionedKeys):
         return self.connections[number]
 
     def _forget(self) -> None:
+        """Closes the current connection, and moves on to the next node."""
         self.place.failed()
         if connection := self.connections.pop(self.current, None):
             task = asyncio.get_running_loop().create_task(connection.close())
             task.add_done_callback(lambda task: task.cancelled() or task.exception())
 
     async def _bucket(self, *, direct: bool = False) -> Any:
-        """The bucket, made here, so that the server is not asked for it."""
+        """Returns a handle of the bucket without asking the server for it."""
         from nats.js.kv import KeyValue
 
         name, context = self.dataset.bucket, self._jetstream(await self.connected())
@@ -293,11 +296,11 @@ class _Session(VersionedKeys):
             entry = await (await self._bucket(direct=self.from_replicas and not latest)).get(name)
         except nats.js.errors.KeyNotFoundError as error:
             if getattr(error.__context__, "err_code", None) not in (None, NO_MESSAGE):
-                raise Failed(_words(error.__context__)) from None
+                raise Failed(_error_text(error.__context__)) from None
             return Entry()
         except (nats.errors.Error, OSError) as error:
             self._forget()
-            raise Failed(_words(error)) from None
+            raise Failed(_error_text(error)) from None
         return Entry(orjson.loads(entry.value), int(entry.revision))
 
     async def put_if(self, name: str, value: Any, read: Entry) -> int:
@@ -317,13 +320,13 @@ class _Session(VersionedKeys):
             raise Failed(CONFLICT) from None
         except nats.js.errors.APIError as error:
             self.place.failed()
-            raise (Failed if error.err_code in NOT_STORED else Unknown)(_words(error)) from None
+            raise (Failed if error.err_code in NOT_STORED else Unknown)(_error_text(error)) from None
         except nats.js.errors.NoStreamResponseError as error:  # it reached no stream
             self.place.failed()
-            raise _NoResponder(_words(error)) from None
+            raise _NoResponder(_error_text(error)) from None
         except (nats.errors.Error, OSError) as error:
             self._forget()
-            raise Unknown(_words(error)) from None
+            raise Unknown(_error_text(error)) from None
 
     async def list_elements(self) -> list[int]:
         import nats
@@ -334,7 +337,7 @@ class _Session(VersionedKeys):
             return []
         except (nats.errors.Error, OSError) as error:
             self._forget()
-            raise Failed(_words(error)) from None
+            raise Failed(_error_text(error)) from None
         return elements_among(name for name in names if not name.startswith(BARRIER))
 
     async def _keys(self) -> set[str]:
@@ -343,7 +346,7 @@ class _Session(VersionedKeys):
         return await self._keys_of_leader()
 
     async def _keys_of_leader(self) -> set[str]:
-        """The library lists keys with a consumer, which any replica may serve. The leader lists them page by page."""
+        """Lists the keys at the stream's leader. The library's own listing may be served by any replica."""
         from nats.js.errors import APIError
 
         connection, keys = await self.connected(), set[str]()
@@ -393,7 +396,7 @@ class _Replica(_Session):
         return set(self.values)
 
 
-def _words(error: Any) -> str:
+def _error_text(error: Any) -> str:
     """JetStream's own description of the error, where it gave one."""
     code = getattr(error, "err_code", None)
     return f"{error.description} ({code})" if code else first_line(error)

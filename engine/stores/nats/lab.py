@@ -5,7 +5,7 @@ from typing import ClassVar
 import httpx
 
 from engine.formats.json_object import Json
-from engine.lab.health import healthy
+from engine.lab.health import is_healthy
 from engine.lab.links import Door
 from engine.lab.places import Place
 from engine.lab.programs import Program
@@ -66,7 +66,7 @@ class Nats(System):
         ]
 
     def _configure(self, site: Site, row: Row, rows: list[Row]) -> str:
-        """Writes the configuration. Servers tell each other the advertised addresses of the rest: those of the doors."""
+        """Writes one server's configuration, which advertises its link proxy, and returns its path."""
         name, place, port, route, own = row
         others = ", ".join(f'"nats://{door.listen}"' for other, *_, door in rows if other != name)
         folder = site.fresh(f"{name}.data")
@@ -90,7 +90,7 @@ class Nats(System):
 
         Only the leader is asked for the members: a follower may go on telling the size that the cluster once had.
         """
-        views = {node.name: _jetstream(node) for node in cluster.nodes}
+        views = {node.name: _read_meta_cluster(node) for node in cluster.nodes}
         leader, *others = {view.get("leader") for view in views.values()}
         if others or leader not in views:
             return False
@@ -99,10 +99,10 @@ class Nats(System):
         )
 
 
-def _jetstream(node: Server) -> Json:
+def _read_meta_cluster(node: Server) -> Json:
     host, port = split_address(node.behind)
     url = f"http://{host}:{port + MONITOR_OFFSET}"
-    if not healthy(f"{url}/healthz"):
+    if not is_healthy(f"{url}/healthz"):
         return {}
     try:
         answer = httpx.get(f"{url}/jsz", timeout=1.0, trust_env=False, verify=False)

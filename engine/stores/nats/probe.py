@@ -13,7 +13,7 @@ from engine.probes import GOOD, Probe, Reading, Session, View, nodes_param, unan
 from engine.probes.shared.management import ManagedSession
 from engine.target import Node
 from engine.target.connection import Connection
-from engine.target.management_port import NATS_DISTANCE, management
+from engine.target.management_port import NATS_DISTANCE, management_client
 from engine.wire import WANTS_PASSWORD, WANTS_TLS, WRONG_PASSWORD, Lost, WireError
 from engine.wire.errors import quoted_bodies
 from engine.wire.once import ask
@@ -54,7 +54,7 @@ class Nats(Probe):
         return "PING" if self.check == "ping" else "GET /healthz"
 
     def session(self, node: Node) -> Session:
-        return _Session(node, management(node, self.monitor, MONITOR), self.check)
+        return _Session(node, management_client(node, self.monitor, MONITOR), self.check)
 
 
 @dataclass
@@ -76,7 +76,9 @@ class _Session(ManagedSession):
             if self.check == "ping":
                 greeting = GREETING if self._tls else b""
                 data = await ask(self.node.host, self.node.port, self._hello, _is_answer, self._tls, greeting)
-                return _reading(data, logged_in=b'"auth_token"' in self._hello or b'"pass"' in self._hello)
+                return _parse_ping_answer(
+                    data, logged_in=b'"auth_token"' in self._hello or b'"pass"' in self._hello
+                )
             answer = await self.management.get("/healthz")
         except WireError as error:
             return unanswered(error)
@@ -128,7 +130,7 @@ def _is_answer(data: bytes) -> bool:
     return b"PONG\r\n" in data or b"-ERR" in data
 
 
-def _reading(data: bytes, *, logged_in: bool) -> Reading:
+def _parse_ping_answer(data: bytes, *, logged_in: bool) -> Reading:
     if b"PONG\r\n" in data:
         return GOOD
     _, error, text = data.partition(b"-ERR")

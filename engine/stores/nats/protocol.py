@@ -14,7 +14,7 @@ LOGIN_REFUSED = "Authorization Violation"
 
 
 async def read_greeting(node: Node) -> Json:
-    """Needs no login. Raises WireError or ValueError."""
+    """Returns the server's INFO message, which needs no login. Raises WireError or ValueError."""
     greeting = await ask(node.host, node.port, b"", lambda data: b"\r\n" in data)
     return dict(orjson.loads(greeting.partition(b"\r\n")[0].removeprefix(b"INFO ")))
 

@@ -65,7 +65,7 @@ class Stream:
         received = 0
         while last not in values:
             await self.connection.publish(f"$JS.API.CONSUMER.MSG.NEXT.{consumer}", pull, reply=inbox.subject)
-            if not (batch := await _batch(inbox, last)):
+            if not (batch := await _receive_batch(inbox, last)):
                 break
             received += len(batch)
             if batch[-1].metadata.sequence.consumer != received:
@@ -78,7 +78,7 @@ class Stream:
         return values
 
     async def _consumer_on(self, server: str) -> str:
-        """A consumer with one replica reads the store of its own server, which JetStream chooses at random."""
+        """Creates consumers until JetStream happens to place one on `server`, and returns its name."""
         request = {"stream_name": self.name, "config": CONSUMER}
         end = time.monotonic() + PLACEMENT_TIMEOUT
         for _ in range(MAX_PLACEMENTS):
@@ -98,7 +98,7 @@ class _Refusal(Failed):
         self.code = code
 
 
-async def _batch(inbox: Any, last: str) -> list[Any]:
+async def _receive_batch(inbox: Any, last: str) -> list[Any]:
     """The messages that one pull delivers in time."""
     messages: list[Any] = []
     with suppress(TimeoutError):

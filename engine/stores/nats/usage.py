@@ -13,7 +13,7 @@ from engine.formats.text import count
 from engine.stores.nats.client_options import nats_options
 from engine.stores.nats.protocol import LOGIN_REFUSED, connect_once
 from engine.target import Node
-from engine.target.management_port import NATS_DISTANCE, management
+from engine.target.management_port import NATS_DISTANCE, management_client
 from engine.wire import WANTS_LOGIN, WRONG_PASSWORD, WireError, reason
 
 OWN = "KV_chaosboard_"  # begins the name of a workload's stream
@@ -96,7 +96,7 @@ class NatsReader(Reader[Facts]):
         return Usage(options, read_from, words)
 
     def volatile(self, answers: Mapping[str, Facts]) -> tuple[Volatile, str]:
-        """Each node lists the streams of the whole cluster, but only those of the user's account."""
+        """Returns whether a restart may lose a stream in memory, and why. Other accounts' streams are hidden."""
         facts, unknown = first(answers), f"Can't check whether {self.service.name} has streams in memory."
         if facts is None or facts.streams is None:
             return Volatile.ANY_NODE, f"{unknown} {self.obstacle or 'Its streams were not listed.'}"
@@ -112,7 +112,7 @@ class NatsReader(Reader[Facts]):
 
 
 async def _may_hide_streams(node: Node) -> bool:
-    monitor = management(node, None, NATS_DISTANCE)
+    monitor = management_client(node, None, NATS_DISTANCE)
     try:
         async with asyncio.timeout(MONITOR_TIMEOUT):
             jetstream = orjson.loads((await monitor.get("/jsz")).body)

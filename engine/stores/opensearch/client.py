@@ -86,15 +86,22 @@ class Opensearch(Client):
             "index.auto_expand_replicas": None if self.number_of_replicas is None else "false",
             "index.translog.durability": self.durability,
         }
-        more = {f"index.{name.removeprefix('index.')}": value for name, value in _flat(self.settings).items()}
+        more = {
+            f"index.{name.removeprefix('index.')}": value
+            for name, value in _flatten_settings(self.settings).items()
+        }
         return more | {name: value for name, value in named.items() if value is not None}
 
 
-def _flat(settings: Json, prefix: str = "") -> Json:
-    """With dotted names, so that one setting replaces another however it was written."""
+def _flatten_settings(settings: Json, prefix: str = "") -> Json:
+    """Flattens nested settings into dotted names, so that both spellings override each other."""
     flat: Json = {}
     for name, value in settings.items():
-        flat |= _flat(value, f"{prefix}{name}.") if isinstance(value, dict) else {f"{prefix}{name}": value}
+        flat |= (
+            _flatten_settings(value, f"{prefix}{name}.")
+            if isinstance(value, dict)
+            else {f"{prefix}{name}": value}
+        )
     return flat
 
 
@@ -125,18 +132,18 @@ class _Dataset(Dataset):
 
     async def holders(self) -> list[str]:
         nodes = self.target.nodes
-        async with _reading(self._next_node()) as api:
+        async with _api_for_reading(self._next_node()) as api:
             routing = await Routing.read(api, self.index)
         ids = await asyncio.gather(*map(_id_of, nodes))
         return [node.name for node, its in zip(nodes, ids, strict=True) if routing.may_have_copy(its)]
 
     async def other_shards(self) -> dict[str, Dataset]:
-        """Each set is written at the node of its primary, so that only a failure of that node counts as its own."""
+        """Returns a dataset for each shard, written at its primary's node, so only that node's failure counts."""
         if self._shard_count == 1:
             return {}
         nodes = self.target.nodes
         try:
-            async with _reading(self._next_node()) as api:
+            async with _api_for_reading(self._next_node()) as api:
                 shards = await find_shards(api, self.index, min(self._shard_count, MAX_USUAL_SHARDS))
         except Unsupported:
             return {}
@@ -149,7 +156,7 @@ class _Dataset(Dataset):
         }
 
     async def replica(self, node: str) -> Session:
-        async with _reading(self.target.node(node)) as api:
+        async with _api_for_reading(self.target.node(node)) as api:
             await refuse_segment_replication(api, self.index)
             preferences = (await Routing.read(api, self.index)).preferences(await api.node_id())
         return _Replica(self.target.node(node), self.index, preferences)
@@ -184,7 +191,7 @@ class _Dataset(Dataset):
             raise Unknown(ODD) from None
 
     async def _create(self, api: Api) -> None:
-        settings = await self._copied(api) | self.options.given_settings()
+        settings = await self._settings_to_copy(api) | self.options.given_settings()
         if "index.number_of_shards" not in settings:
             data_nodes = (await api.health())["number_of_data_nodes"]
             settings["index.number_of_shards"] = min(max(data_nodes, 1), MAX_USUAL_SHARDS)
@@ -203,13 +210,13 @@ class _Dataset(Dataset):
                 raise
 
     async def _add_alias(self, api: Api) -> None:
-        """A write to a deleted index would create it again, unless the write requires an alias."""
+        """Adds the alias that writes require, so that a write can't re-create a deleted index."""
         alias = f"{self.index}-writes"
         if (await api.ask("PUT", f"/{self.index}/_alias/{alias}", timeout=ACKNOWLEDGE)).get("acknowledged"):
             self.alias = alias
 
-    async def _copied(self, api: Api) -> Json:
-        """Of an alias or a data stream, those of the last index by name."""
+    async def _settings_to_copy(self, api: Api) -> Json:
+        """Returns the durability settings of the index `like`. For an alias, it takes the last index by name."""
         if not self.options.like:
             return {}
         indexes = await api.ask("GET", f"/{self.options.like}/_settings", flat_settings="true")
@@ -239,8 +246,8 @@ async def _delete(api: Api, index: str) -> None:
 
 
 @asynccontextmanager
-async def _reading(node: Node) -> AsyncIterator[Api]:
-    """Turns the errors of requests to this node into Failed, or Unsupported if the login lacks a right."""
+async def _api_for_reading(node: Node) -> AsyncIterator[Api]:
+    """Yields the node's API, and turns its errors into Failed, or Unsupported for a missing right."""
     try:
         async with api_of(node, 1) as api:
             yield api
@@ -253,7 +260,7 @@ async def _reading(node: Node) -> AsyncIterator[Api]:
 
 async def _id_of(node: Node) -> str | None:
     try:
-        async with asyncio.timeout(ID_TIMEOUT), _reading(node) as api:
+        async with asyncio.timeout(ID_TIMEOUT), _api_for_reading(node) as api:
             return await api.node_id()
     except (Failed, TimeoutError):
         return None
@@ -269,13 +276,13 @@ class _Replica(Session):
 
     async def call(self, call: Call) -> Answer:
         self.asked = self.node.name
-        async with _reading(self.node) as api:
+        async with _api_for_reading(self.node) as api:
             if call.key:
                 return Answer(await read_key(api, self.index, call.key, self.preferences))
             return Answer(await read_copies(api, self.index, self.preferences))
 
     async def close(self) -> None:
-        """Each read closes its own connection."""
+        """Does nothing, since each read closes its own connection."""
 
 
 @dataclass(eq=False)
@@ -287,9 +294,7 @@ class _Session(HttpSession[Api]):
             return await (self._read(api, call.key) if call.f == "read" else self._write(api, call))
 
     async def _write(self, api: Api, call: Call) -> Answer:
-        """The node that gets a write sends it again if the primary fails. So its errors, also 429 and blocks, say
-        nothing of an earlier attempt. Only a login is refused before the first one.
-        """
+        """Writes one document. Any error but a refused login is Unknown, since the node may have retried it."""
         if not call.key:
             self.dataset.sent.add(call.value)
         name, document = call.key or str(call.value), {VALUE if call.key else FIELD: call.value}

@@ -9,7 +9,7 @@ from engine.target.clients import http_pool
 
 
 def api_of(node: Node, connections: int) -> Api:
-    """The connection's path is the prefix of a reverse proxy. A health page in it, `/_cluster/health`, is left out."""
+    """Returns a client for the node. The connection's path, without a health page, is a proxy's prefix."""
     connection = node.connection
     headers = {"Accept": "application/json", **with_api_key(connection.request_headers())}
     if connection.host:

@@ -104,7 +104,7 @@ class Opensearch(Kind):
     }
 
     def read_url(self, url: Url) -> tuple[Json, dict[str, str]]:
-        """The path is the prefix of a reverse proxy."""
+        """Reads the connection settings from a URL, whose path is the prefix of a reverse proxy."""
         given, rest = super().read_url(url._replace(path=""))
         if rest.pop("verify_certs", "").lower() in ("false", "no", "0"):
             given["verify"] = False

@@ -15,7 +15,7 @@ from engine.lab import CannotRun
 from engine.lab.links import Door
 from engine.lab.places import Place
 from engine.lab.programs import JAVA, Program
-from engine.lab.rights import give, unprivileged
+from engine.lab.rights import give_to_nobody, without_root
 from engine.lab.server import Server
 from engine.lab.site import Site
 from engine.lab.systems import ClusterServers, System
@@ -84,9 +84,9 @@ class Opensearch(System):
         doors = {name: site.door(f"{place.host}:{transport}") for name, place, (_, transport) in rows}
         servers = []
         for name, place, (http, _) in rows:
-            own, home = site.door(f"{place.host}:{http}"), give(site.fresh(f"{name}.data"))
-            _furnish(home, installed, _settings(name, place, http, doors))
-            argv = unprivileged(["env", "-C", str(home), java, *self._flags(home, installed), MAIN])
+            own, home = site.door(f"{place.host}:{http}"), give_to_nobody(site.fresh(f"{name}.data"))
+            _create_home(home, installed, _settings(name, place, http, doors))
+            argv = without_root(["env", "-C", str(home), java, *self._flags(home, installed), MAIN])
             servers.append(
                 Server(
                     name, own.listen, site.directory, place, argv, behind=own.upstream, doors=(doors[name],)
@@ -95,7 +95,7 @@ class Opensearch(System):
         return servers
 
     def _flags(self, home: Path, installed: Path) -> list[str]:
-        """The start script would run four more JVMs, and an agent that confines plug-ins, of which there are none."""
+        """Returns the JVM's flags. The start script is skipped, as it runs four more JVMs and a needless agent."""
         megabytes = self.heap >> 20
         return [
             f"-Xms{megabytes}m",
@@ -110,11 +110,11 @@ class Opensearch(System):
         ]
 
     def ready(self, cluster: ClusterServers) -> bool:
-        return all(_sees(node) == self.nodes for node in cluster.nodes)
+        return all(_count_visible_nodes(node) == self.nodes for node in cluster.nodes)
 
 
 def _settings(name: str, place: Place, http: int, doors: Mapping[str, Door]) -> Json:
-    """A node listens behind its door, and tells the others the door."""
+    """Returns one node's settings. It listens behind its link proxy, and publishes the proxy's address."""
     host, _, port = doors[name].listen.rpartition(":")
     peers = {
         "discovery.seed_hosts": [door.listen for door in doors.values()],
@@ -132,7 +132,7 @@ def _settings(name: str, place: Place, http: int, doors: Mapping[str, Door]) -> 
     }
 
 
-def _furnish(home: Path, installed: Path, settings: Json) -> None:
+def _create_home(home: Path, installed: Path, settings: Json) -> None:
     """Makes `home` an installation with one module, which belongs to the owner of `home`."""
     for name in ("bin", "config", "data", "lib", "logs", "plugins", "tmp"):
         (home / name).mkdir()
@@ -145,13 +145,13 @@ def _furnish(home: Path, installed: Path, settings: Json) -> None:
 
 
 def java_of(installed: Path) -> str:
-    """The one that came with OpenSearch, from its makers or from conda-forge: that of the system may be too old."""
+    """Returns the Java that came with OpenSearch, or else the system's, which may be too old."""
     beside = (installed / "jdk" / "bin" / "java", installed.parent.parent / "lib" / "jvm" / "bin" / "java")
     return next((str(path) for path in beside if path.exists()), "") or JAVA.get()
 
 
 def _require_readable(installed: Path, java: str) -> None:
-    if subprocess.run(unprivileged(["test", "-x", java, "-a", "-r", str(installed / "lib")])).returncode:
+    if subprocess.run(without_root(["test", "-x", java, "-a", "-r", str(installed / "lib")])).returncode:
         raise CannotRun(
             f"OpenSearch must not run as root, and other users can't read {installed}. "
             "Install it in another folder, or start the lab as another user."
@@ -167,7 +167,7 @@ def _require_open_files() -> None:
         )
 
 
-def _sees(node: Server) -> int:
+def _count_visible_nodes(node: Server) -> int:
     """The number of nodes in its cluster; 0 without a manager, or while a primary shard is missing."""
     try:
         # verify=False: a plain address needs no certificates, and loading them takes 30 ms of the processor

@@ -77,14 +77,19 @@ class _Session(Session, Leads):
 
     def _unhealthy(self, health: Json) -> Reading:
         subject = f"index {self.probe.index}" if self.probe.index else "cluster"
-        if health["timed_out"] and self.probe.index and not health["active_shards"] + _inactive(health):
+        if (
+            health["timed_out"]
+            and self.probe.index
+            and not health["active_shards"] + _count_inactive_shards(health)
+        ):
             return Reading(False, f"{subject} does not exist")
         return Reading(
-            False, f"{subject} is {health['status']}: {text.count(_inactive(health), 'shard')} not active"
+            False,
+            f"{subject} is {health['status']}: {text.count(_count_inactive_shards(health), 'shard')} not active",
         )
 
     async def view(self) -> View:
-        """Asks for the term only when the manager has changed, and for the node's ID after it was unreachable."""
+        """Returns the node's id and its leader. It asks for the term only when the manager has changed."""
         await asyncio.sleep(self._viewed_at + VIEW_INTERVAL - time.monotonic())
         self._viewed_at = time.monotonic()
         try:
@@ -119,7 +124,7 @@ class _Session(Session, Leads):
         return View(await self.api.node_id(), None)
 
     async def _state(self, part: str) -> Json:
-        """As this node has it, and not as the manager has."""
+        """Returns a part of the cluster state as this node has it, which may differ from the manager's."""
         wanted = f"{self._metric},metadata.cluster_coordination.term"
         return await self.api.ask("GET", f"/_cluster/state/{part}", local="true", filter_path=wanted)
 
@@ -145,14 +150,14 @@ class _Session(Session, Leads):
 
 
 def _view_of_index(me: str, shards: Json) -> View:
-    """The leader has the primary of the first shard."""
+    """Returns the node's view of an index, whose leader is the node with the first shard's primary."""
     primaries = (copy["node"] for copy in shards.get("0", ()) if copy["primary"] and copy["state"] in ACTIVE)
     own = [copy for copies in shards.values() for copy in copies if copy["node"] == me]
     behind = "" if all(copy["state"] in ACTIVE for copy in own) else "it is still recovering a shard"
     return View(me, next(primaries, None), behind=behind, has_copy=bool(own) or not shards)
 
 
-def _inactive(health: Json) -> int:
+def _count_inactive_shards(health: Json) -> int:
     return int(health["unassigned_shards"] + health["initializing_shards"])
 
 

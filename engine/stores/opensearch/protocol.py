@@ -39,7 +39,7 @@ class Api(Closing):
     prefix: str = ""
 
     async def ask(self, method: str, path: str, body: Json | None = None, **query: str) -> Json:
-        """The document of a good answer. Raises WireError."""
+        """Sends a request and returns its JSON answer. Raises WireError."""
         url = f"{self.prefix}{path}?{urlencode(query, safe=',*')}" if query else self.prefix + path
         if body is None:
             answer = await self.pool.request(method, url, headers=self.headers)
@@ -56,7 +56,7 @@ class Api(Closing):
         return document
 
     async def health(self, index: str = "", **query: str) -> Json:
-        """Of the cluster or of one index. Unless `query` has a timeout, a node does not wait for a manager."""
+        """Returns the health of the cluster or one index. By default, it does not wait for a manager."""
         health = await self.ask(
             "GET", f"/_cluster/health/{index}".rstrip("/"), None, **{"timeout": "0s", **query}
         )

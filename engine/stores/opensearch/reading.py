@@ -19,14 +19,14 @@ async def read_all(api: Api, index: str, sent: set[int]) -> list[int]:
     await _refresh(api, index)
     found = await _search(api, index)
     missing = {str(element): element for element in sorted(sent.difference(found))}
-    return sorted(found + await _get(api, index, missing))
+    return sorted(found + await _get_existing(api, index, missing))
 
 
 async def read_shard(api: Api, index: str, shard: Shard, sent: set[int]) -> list[int]:
     """Returns those of the elements that were `sent` to this shard which it has. Raises WireError too."""
     await _refresh(api, index)
     elements = {shard.id_of(element): element for element in sorted(sent)}
-    return await _get(api, index, elements, routing=shard.routing)
+    return await _get_existing(api, index, elements, routing=shard.routing)
 
 
 async def read_copies(api: Api, index: str, preferences: list[str]) -> list[int]:
@@ -55,7 +55,7 @@ async def read_key(api: Api, index: str, key: str, preferences: Sequence[str] = 
 
 
 async def _is_gone(api: Api, index: str) -> bool:
-    """The manager answers this."""
+    """Returns whether the cluster's manager says that the index does not exist."""
     try:
         await api.ask("GET", f"/{index}/_settings")
     except ErrorStatus as error:
@@ -64,7 +64,9 @@ async def _is_gone(api: Api, index: str) -> bool:
 
 
 async def _refresh(api: Api, index: str) -> None:
-    """A refresh reports no failure for a shard without a primary, or for a copy that the primary has dropped.
+    """Refreshes the index. Raises Failed unless that reached every active shard copy.
+
+    The refresh itself reports no failure for a shard without a primary, or for a copy that was dropped.
 
     So it must have reached as many copies as this node would search.
     """
@@ -108,7 +110,7 @@ async def _search(
             return found
 
 
-async def _get(api: Api, index: str, elements: dict[str, int], **query: str) -> list[int]:
+async def _get_existing(api: Api, index: str, elements: dict[str, int], **query: str) -> list[int]:
     """Returns those of the elements, given by their IDs, that exist.
 
     This needs no refresh, after which replicas with segment replication still lag.

@@ -50,7 +50,7 @@ class Routing:
         return cls(state["routing_table"]["indices"][index]["shards"])
 
     def may_have_copy(self, node: str | None) -> bool:
-        """Any node may get a copy that has lost its node. `node` is an ID, or None if that is unknown."""
+        """Returns whether the node has a replica, or may get one that lost its node. None is an unknown node."""
         replicated = [copy for copies in self.shards.values() if len(copies) > 1 for copy in copies]
         return any(node in (None, copy["node"]) or _awaits_node(copy) for copy in replicated)
 
@@ -75,5 +75,5 @@ class Routing:
 
 
 def _awaits_node(copy: Json) -> bool:
-    """A replica for which there never was a node does not count."""
+    """Returns whether the shard copy has lost its node. One that never had a node does not count."""
     return copy["node"] is None and copy["unassigned_info"]["reason"] != "INDEX_CREATED"

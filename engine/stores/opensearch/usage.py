@@ -40,19 +40,21 @@ class OpensearchReader(Reader[Facts]):
         if facts and facts.settings:
             durability = facts.settings.get("index.translog.durability", "request").lower()
             shards, replicas = (int(facts.settings[f"index.number_of_{of}"]) for of in ("shards", "replicas"))
-            return Usage({"like": self.like}, words=self.as_like_has(_words(shards, replicas, durability)))
+            return Usage(
+                {"like": self.like}, words=self.as_like_has(_describe_settings(shards, replicas, durability))
+            )
         replicas = 1 if (facts.data_nodes if facts else len(self.service.nodes)) > 1 else 0
         options = {"number_of_shards": 1, "number_of_replicas": replicas}
         source = "the defaults of a new index" if replicas else "the defaults of a new index on a single node"
-        return Usage(options, words=f"{source}: {_words(1, replicas, 'request')}")
+        return Usage(options, words=f"{source}: {_describe_settings(1, replicas, 'request')}")
 
 
-def _words(shards: int, replicas: int, durability: str) -> str:
+def _describe_settings(shards: int, replicas: int, durability: str) -> str:
     return f"{count(shards, 'shard')}, {count(replicas, 'replica')} and `translog.durability: {durability}`"
 
 
 async def _settings(api: Api, index: str, only: str = "") -> Json | None:
-    """By the name of each index, also for an alias. None if the user may not read them."""
+    """Returns the settings by index name, also for an alias, or None if the user may not read them."""
     try:
         return await api.ask("GET", f"/{index}/_settings{only}", flat_settings="true")
     except ErrorStatus as error:

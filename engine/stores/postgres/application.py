@@ -67,7 +67,7 @@ class Psycopg(Library):
 
     @property
     def _is_in_pods(self) -> bool:
-        """Their balancer is a Kubernetes Service, which has no checks of its own, and closes no connection."""
+        """Whether the nodes are pods, whose Service checks nothing itself and closes no connection."""
         return any(node.control == "kubernetes" for node in self.service.nodes)
 
     def advice_for_kept(self, route: Route) -> str:

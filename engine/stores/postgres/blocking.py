@@ -28,7 +28,7 @@ class PostgresServers(Connected):
     def ask(
         self, address: str, query: Any, *values: Any, timeout: float = STATEMENT_TIMEOUT
     ) -> list[tuple[Any, ...]]:
-        """All rows. Raises Unreachable, or EngineError with the server's own words."""
+        """Runs a query and returns all rows. Raises Unreachable, or EngineError with the server's message."""
         with self.session(address) as connection, _cut_after(connection, timeout + CONNECT_TIMEOUT):
             connection.execute(LIMIT_UNLESS_POOLED, (f"{timeout:g}s", connection.info.backend_pid))
             cursor = connection.execute(query, values or None)
@@ -42,7 +42,7 @@ class PostgresServers(Connected):
 
     @contextmanager
     def session(self, address: str) -> Iterator[Any]:
-        """A connection of psycopg, whose errors are raised as those of `ask`."""
+        """Yields a psycopg connection, and converts its errors to Unreachable or EngineError."""
         import psycopg  # not above: remote hosts may not have it
 
         host, port = split_address(address)
@@ -68,7 +68,7 @@ class PostgresServers(Connected):
 
 @contextmanager
 def _cut_after(connection: Any, seconds: float) -> Iterator[None]:
-    """A pooler without a free session lets a query wait for minutes, and psycopg has no timeout for that."""
+    """Shuts the socket down after `seconds`, since a busy pooler can make psycopg wait for minutes."""
     with socket.socket(fileno=os.dup(connection.fileno())) as line:
 
         def cut() -> None:

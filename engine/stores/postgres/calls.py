@@ -2,7 +2,7 @@ import re
 import struct
 from collections.abc import Iterator
 
-from engine.proxy.call_tracing.names import TRANSACTION, Named, Refusal, before_failure, joined, of_sql
+from engine.proxy.call_tracing.names import TRANSACTION, Named, Refusal, before_failure, join_names, of_sql
 from engine.proxy.call_tracing.protocol import MAX_STATEMENTS, Protocol
 
 # The server fails the statement itself, and so aborts the transaction and skips the rest of the batch.
@@ -36,12 +36,12 @@ class Postgres(Protocol):
             first, second, *_ = (*body.split(b"\0", 2), b"")
             run = []
             if kind == b"Q":
-                run = _named(first)
+                run = _name_statements(first)
                 statements += run
             elif kind == b"P":
                 if len(self._statements) >= MAX_STATEMENTS:
                     del self._statements[next(iter(self._statements))]
-                self._statements[first] = _named(second)
+                self._statements[first] = _name_statements(second)
             elif kind == b"B":
                 self.misses_statement |= second not in self._statements
                 portals[first] = self._statements.get(second, [("EXECUTE", True)])
@@ -49,18 +49,18 @@ class Postgres(Protocol):
             elif kind == b"E":
                 run = portals.get(first, [])
             if not refusal and (name := _first_to_fail(run)):
-                refusal = _shutdown() if name in _FAIL_BY_SHUTDOWN else _timeout(data, at)
+                refusal = _refuse_by_shutdown() if name in _FAIL_BY_SHUTDOWN else _refuse_by_timeout(data, at)
             at += 5 + len(body)
         if not statements:
             return None
         if not refusal and _first_to_fail(statements):  # its Execute is still to come
-            refusal = _shutdown()
+            refusal = _refuse_by_shutdown()
         return Named(
-            joined(name for name, _ in statements), "postgres", any(w for _, w in statements), refusal
+            join_names(name for name, _ in statements), "postgres", any(w for _, w in statements), refusal
         )
 
 
-def _named(sql: bytes) -> list[tuple[str, bool]]:
+def _name_statements(sql: bytes) -> list[tuple[str, bool]]:
     return of_sql(sql.decode(errors="replace")) or [(_EMPTY, False)]
 
 
@@ -80,15 +80,15 @@ def _message(kind: bytes, body: bytes) -> bytes:
     return kind + struct.pack("!I", len(body) + 4) + body
 
 
-def _shutdown() -> Refusal:
+def _refuse_by_shutdown() -> Refusal:
     return Refusal(_message(b"E", _SHUTDOWN))
 
 
-def _timeout(data: bytes, at: int) -> Refusal:
-    """Replaces only the Query or Execute at `at`. What comes before it, such as a BEGIN or a Parse, takes effect."""
+def _refuse_by_timeout(data: bytes, at: int) -> Refusal:
+    """Makes the Query or Execute at `at` fail as a statement timeout. Earlier messages take effect."""
     end = at + 1 + int.from_bytes(data[at + 1 : at + 5], "big")
     if end > len(data):
-        return _shutdown()
+        return _refuse_by_shutdown()
     if data[at : at + 1] == b"Q":
         query = _message(b"Q", before_failure(data[at + 5 : end]) + _RAISE)
         return Refusal(instead=data[:at] + query + data[end:])

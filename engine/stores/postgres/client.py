@@ -65,7 +65,7 @@ class Postgres(SqlClient):
     def dialect(self) -> Dialect:
         return Dialect(
             begin=(f"BEGIN ISOLATION LEVEL {self.level}",),
-            begin_read_only=(f"BEGIN ISOLATION LEVEL {_read_only(self.level)}",),
+            begin_read_only=(f"BEGIN ISOLATION LEVEL {_level_for_standby(self.level)}",),
             tables=TABLES,
             put=UPSERT % ("v", "v = EXCLUDED.v"),
             add=UPSERT % ("c", "c = {t}.c + EXCLUDED.c"),
@@ -82,7 +82,7 @@ class Postgres(SqlClient):
     async def connect(self, node: Node, only_reads: bool) -> Connection:
         import psycopg
 
-        level = _read_only(self.level) if only_reads else self.level
+        level = _level_for_standby(self.level) if only_reads else self.level
         escaped = level.lower().replace(" ", "\\ ")
         login = self.user, self.password, self.database
         options = postgres_options(node.connection, node.host, node.port, *login)
@@ -114,8 +114,8 @@ class Postgres(SqlClient):
         return Claim(not standby, "it is a standby", int(timeline), followed, store=started)
 
 
-def _read_only(level: str) -> str:
-    """A standby takes no serializable transaction; repeatable read is the strictest that it has."""
+def _level_for_standby(level: str) -> str:
+    """Returns the isolation level to use on a standby, whose strictest is repeatable read."""
     return "REPEATABLE READ" if level == "SERIALIZABLE" else level
 
 
@@ -172,7 +172,7 @@ class _Pooled(_Connection):
         self.level = level
 
     async def _execute(self, query: str, values: tuple[Any, ...]) -> Any:
-        """A statement outside of a transaction gets one of its own, for its isolation level."""
+        """Runs a statement, in a transaction of its own if none is open, to apply the isolation level."""
         if self.in_transaction or query.startswith(("BEGIN", "ROLLBACK")):
             return await super()._execute(query, values)
         await super()._execute(f"BEGIN ISOLATION LEVEL {self.level}", ())

@@ -15,7 +15,7 @@ MAY_SKIP_TLS = ("disable", "allow", "prefer")
 def postgres_options(
     connection: Connection, host: str, port: int, user: str = "", password: str = "", database: str = ""
 ) -> Options:
-    """Parameters for libpq. What is given here counts before the connection of the service."""
+    """Returns libpq's connection parameters. The arguments override the service's connection."""
     own_user, own_password = connection.login()
     options = {
         "host": host,

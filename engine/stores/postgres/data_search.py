@@ -30,11 +30,17 @@ class _Table(Table):
 
     @property
     def source(self) -> str:
-        return super().source if self.schema == "public" else f"{self.quoted(self.schema)}.{super().source}"
+        return (
+            super().source if self.schema == "public" else f"{self.quote_name(self.schema)}.{super().source}"
+        )
 
     def text(self, column: str) -> str:
         is_binary = self.types[column] == "bytea"
-        return f"encode({self.quoted(column)}, 'escape')" if is_binary else f"{self.quoted(column)}::text"
+        return (
+            f"encode({self.quote_name(column)}, 'escape')"
+            if is_binary
+            else f"{self.quote_name(column)}::text"
+        )
 
     def join_texts(self, texts: Sequence[str]) -> str:
         return f"array_to_string(array[{', '.join(texts)}], ' ')"

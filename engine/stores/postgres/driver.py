@@ -16,7 +16,12 @@ from engine.host import managers as starters
 from engine.host import processes
 from engine.stores.postgres.read_only import PostgresStore
 from engine.stores.postgres.switching import follow
-from engine.stores.postgres.switching.servers import Servers, Standby, let_in, sealed
+from engine.stores.postgres.switching.servers import (
+    Servers,
+    Standby,
+    check_replication_allowed,
+    seal_conninfo,
+)
 from engine.stores.postgres.switching.switch import Switch
 from engine.target import Node
 from engine.target.capabilities import Captured, Family, Host, ReadBack, Restart, Server
@@ -50,7 +55,10 @@ class Postgres(PostgresStore, Driver):
         return self.capture_lead_among(node, (), to, back)
 
     def capture_lead_among(self, node: Node, peers: Sequence[Node], to: str, back: bool) -> Captured:
-        """Raises Refused where it could not be done without two primaries, or without losing something.
+        """Records what a switchover needs. Raises Refused if it could lose data or make two primaries.
+
+        That is the old primary's address `me`, its directory `data`, its `control`, the new primary's address `to`, and
+        the primary_conninfo `source` by which the old one will follow it. A failover manager records its own.
 
         Gives the old primary's address `me`, its directory `data`, how it is controlled, the address `to`
         of who will lead, and `source`, the primary_conninfo by which the old one will follow it.
@@ -58,16 +66,16 @@ class Postgres(PostgresStore, Driver):
         """
         servers, me = Servers(node.connection), _address(node)
         _refuse_standby(servers, node, me)
-        if manager := managers.of(node, servers.ask(me, f"SELECT {managers.label_in_sql()}")[0][0]):
+        if manager := managers.manager_of(node, servers.ask(me, f"SELECT {managers.label_in_sql()}")[0][0]):
             return manager.capture(node, peers, known_pids(node), to, back)
         to = next((_address(peer) for peer in peers if peer.name == to), to)
-        stopped = _controlled(servers, node, me)
+        stopped = _capture_primary_process(servers, node, me)
         if back:
             raise Refused(
                 f"{node.name} can't become the primary again: chaosboard does not control the new primary's process.",
                 "Leave out `back`, and transfer the leader again afterwards.",
             )
-        standby = _standby(servers, node, me, to)
+        standby = _choose_standby(servers, node, me, to)
         source = servers.source_for(standby.address)
         _refuse_unfit(servers, node, me, standby, source)
         data = Path(servers.show(me, "data_directory")[0])
@@ -81,7 +89,7 @@ class Postgres(PostgresStore, Driver):
             "to": standby.address,
             "data": str(data),
             "source": credentials.seal(source),
-            "before": sealed(servers.remembered(me, str(data))),
+            "before": seal_conninfo(servers.read_conninfo(me, str(data))),
             **servers.captured,
             "control": stopped,
             "pg_controldata": _pg_controldata(stopped),
@@ -114,7 +122,7 @@ class Postgres(PostgresStore, Driver):
             Switch(captured).settle()
 
     def hand_back(self, captured: Captured) -> None:
-        """Without a manager, `capture_lead` refuses `back`."""
+        """Asks the failover manager to switch back. Without one, the capture has already refused `back`."""
         if switchover := managers.switchover(captured):
             switchover.hand_back()
 
@@ -133,7 +141,7 @@ class Postgres(PostgresStore, Driver):
         follow.attach(captured)
 
     def follows(self, captured: Captured) -> ReadBack:
-        return follow.follows(captured)
+        return follow.verify_following(captured)
 
 
 def _address(node: Node) -> str:
@@ -147,12 +155,12 @@ def _refuse_standby(servers: Servers, node: Node, me: str) -> None:
         raise Refused(f"{node.name} is not the leader{leads}.", "Choose the leader.")
 
 
-def _controlled(servers: Servers, node: Node, me: str) -> Captured:
+def _capture_primary_process(servers: Servers, node: Node, me: str) -> Captured:
     """What the node's driver needs to stop and start it; raises Refused where that is not the server itself."""
     driver = control(node)
     able = isinstance(driver, Host) and isinstance(driver, Family) and isinstance(driver, Restart)
     captured: Captured = driver.capture(node) if isinstance(driver, Family) and able else {}
-    manager = starters.of(captured) if "manager" in captured else None
+    manager = starters.from_captured(captured) if "manager" in captured else None
     if manager or "repmgr" in servers.show(me, "shared_preload_libraries")[0]:
         name = manager.name if manager else "repmgr"
         raise Refused(
@@ -166,11 +174,11 @@ def _controlled(servers: Servers, node: Node, me: str) -> Captured:
             f"A switchover of {node.name} needs to restart its process as a standby.",
             "Control it with the process driver, on its own host.",
         )
-    _refuse_another(servers, node, me, captured["family"][0]["pid"])
+    _check_is_server_process(servers, node, me, captured["family"][0]["pid"])
     return dict(captured)
 
 
-def _refuse_another(servers: Servers, node: Node, me: str, main: int) -> None:
+def _check_is_server_process(servers: Servers, node: Node, me: str, main: int) -> None:
     data = servers.show(me, "data_directory")[0]
     own = Path(data, "postmaster.pid")
     try:
@@ -197,7 +205,7 @@ def _pg_controldata(stopped: Captured) -> str:
     return str(program)
 
 
-def _standby(servers: Servers, node: Node, me: str, to: str) -> Standby:
+def _choose_standby(servers: Servers, node: Node, me: str, to: str) -> Standby:
     standbys = servers.standbys_of(me)
     if not standbys:
         raise Refused(f"{node.name} has no standby that streams from it over TCP and runs on this host.")
@@ -225,8 +233,8 @@ def _refuse_unfit(servers: Servers, node: Node, me: str, standby: Standby, sourc
         raise Refused(
             f"If {to} became the primary, its commits would wait for synchronous standbys: {waits}."
         )
-    if less := servers.cramped(me, to):
+    if less := servers.settings_too_low(me, to):
         raise Refused(
             f"{node.name} could not run as a standby of {to}, because it has a lower {join(less)} setting."
         )
-    let_in(source, to, servers.connection)
+    check_replication_allowed(source, to, servers.connection)

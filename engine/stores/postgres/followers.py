@@ -27,22 +27,22 @@ _NAME = re.compile(r'"([^"]+)"|([^\s,()"]+)')
 
 
 async def read(client: Postgres) -> Follower:
-    """Raises WireError."""
+    """Returns a standby's kind and names, or the standbys that a primary waits for. Raises WireError."""
     is_standby, delay, name, slot, setting, senders = await client.ask(QUERY) or ()
     if not is_standby:
         return Follower(waits_for=waits_for(setting, senders))
-    names = frozenset(filter(None, [name and name.lower(), slot and _of_slot(slot)]))
+    names = frozenset(filter(None, [name and name.lower(), slot and _slot_label(slot)]))
     kind = FollowerKind.DELAYED if delay else FollowerKind.ORDINARY
     return Follower(kind, delay=(delay or 0) / 1000, names=names)
 
 
 def waits_for(setting: str, senders: list[list[str]]) -> frozenset[str]:
-    """`setting` is synchronous_standby_names. `senders` has the name and the slot of each connected standby."""
+    """Returns the standbys that synchronous_standby_names (`setting`) lists. `senders` has (name, slot) pairs."""
     listed = {quoted or plain for quoted, plain in _NAME.findall(_METHOD.sub("", setting.lower()))}
     if senders and all(name in listed for name, _ in senders):
         return frozenset({ANY_NAME})
-    return frozenset(listed | {_of_slot(slot) for name, slot in senders if slot and name in listed})
+    return frozenset(listed | {_slot_label(slot) for name, slot in senders if slot and name in listed})
 
 
-def _of_slot(slot: str) -> str:
+def _slot_label(slot: str) -> str:
     return f"slot {slot}"

@@ -143,7 +143,7 @@ class Postgres(Kind):
     stores = {"sql": "engine.stores.postgres.data_check:read"}
 
     def read_url(self, url: Url) -> tuple[Json, dict[str, str]]:
-        """For libpq, `sslmode` alone decides whether TLS is used."""
+        """Reads the connection settings from a URL. As in libpq, only `sslmode` decides on TLS."""
         given, rest = super().read_url(url)
         given.pop("tls", None)
         if given["options"].get("target_session_attrs") in ("read-write", "primary"):

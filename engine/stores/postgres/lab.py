@@ -10,7 +10,7 @@ import psycopg
 from engine.lab import programs
 from engine.lab.places import Place
 from engine.lab.programs import FETCHED, Program
-from engine.lab.rights import give, unprivileged
+from engine.lab.rights import give_to_nobody, without_root
 from engine.lab.server import Server
 from engine.lab.site import Site
 from engine.lab.systems import ClusterServers, System
@@ -47,7 +47,7 @@ class Postgres(System):
 
     def lay_out(self, site: Site) -> list[Server]:
         for name in self.names:
-            os.chmod(give(site.fresh(f"{name}.data")), 0o700)
+            os.chmod(give_to_nobody(site.fresh(f"{name}.data")), 0o700)
         self._make_primary(site)
         return [
             _server(site, name, place, port)
@@ -98,7 +98,7 @@ def _server(site: Site, name: str, place: Place, port: int) -> Server:
         own.listen,
         site.directory,
         place,
-        unprivileged(argv),
+        without_root(argv),
         own_pid_file=data / "postmaster.pid",
         behind=own.upstream,
         doors=(door,),
@@ -118,7 +118,7 @@ def connect(host: str, port: int) -> "psycopg.Connection[Any]":
 
 
 def ask(server: Server, query: LiteralString) -> Any:
-    """The first value of the first row; None where the server does not answer."""
+    """Returns the first value of the query's first row, or None if the server does not answer."""
     with suppress(psycopg.OperationalError), connect(server.host, server.port) as connection:
         row = connection.execute(query).fetchone()
         return row[0] if row else None
@@ -126,4 +126,4 @@ def ask(server: Server, query: LiteralString) -> Any:
 
 
 def run(place: Place, program: str, *flags: str) -> None:
-    programs.run(*place.command(unprivileged([str(Path(POSTGRES.get()).parent / program), *flags])))
+    programs.run(*place.command(without_root([str(Path(POSTGRES.get()).parent / program), *flags])))

@@ -62,6 +62,7 @@ class Server(LocalServer):
         return bool(_find_workers(pid, "walreceiver"))
 
     def streams(self, pid: int) -> bool:
+        """Returns whether the server's WAL receiver has been streaming for a moment."""
         for receiver, activity in _find_workers(pid, "walreceiver"):
             with contextlib.suppress(Unreachable):
                 ticks = processes.ticks() - processes.identity(receiver.pid)["started"]
@@ -83,7 +84,7 @@ class Server(LocalServer):
         return relatives
 
     def _read_system_identifier(self) -> bytes:
-        """Returns what initdb has chosen, and pg_control begins with."""
+        """Returns the cluster's system identifier, which initdb wrote at the start of pg_control."""
         try:
             with self._control_file.open("rb") as file:
                 return file.read(8)
@@ -91,6 +92,7 @@ class Server(LocalServer):
             return b""
 
     def find_successor(self, earlier: Iterable[str] = ()) -> Self | None:
+        """Returns a server of the same cluster that was promoted after this one's last write, or None."""
         with contextlib.suppress(OSError):
             last_write, own = self._control_file.stat().st_mtime, self._name_newest_history()
             others = [*self.find_relatives(), *(type(self)(Path(data)) for data in earlier)]
@@ -101,7 +103,7 @@ class Server(LocalServer):
         return None
 
     def _name_newest_history(self) -> str:
-        """Each promotion leaves a file that is named for the new timeline, in eight hexadecimal digits."""
+        """Returns the name of the newest timeline history file, which the last promotion left, or ""."""
         return max((file.name for file in (self.data / "pg_wal").glob("*.history")), default="")
 
 

@@ -37,7 +37,7 @@ async def read(node: Node) -> Membership:
     if row is None:
         return Membership()
     is_standby, label, scope, started, source, source_port, delay, ip, port, standbys = row
-    manager = managers.of(node, label) if label else None
+    manager = managers.manager_of(node, label) if label else None
     hosts = list(dict.fromkeys(filter(None, (ip, node.host))))
     # A pooler on the server's own host reaches it through loopback or a Unix socket.
     own_hosts = hosts if not ip or ip_address(ip).is_loopback else [ip]
@@ -63,7 +63,7 @@ async def read(node: Node) -> Membership:
     )
     with suppress(*ODD_ANSWER):
         if manager and (listing := await manager.members(node, hosts, scope)):
-            return _with_listing(found, listing, has_driver=bool(node.control))
+            return _apply_manager_listing(found, listing, has_driver=bool(node.control))
     if manager and is_listed and not node.control:
         return replace(
             found,
@@ -77,12 +77,14 @@ async def of_api(api: Node) -> Membership:
     url = f"{'https' if api.connection.tls else 'http'}://{api.address}"
     for manager in managers.of_kind("postgres"):
         if listing := await manager.members_at(url, api.connection):
-            return _with_listing(Membership(), listing)
+            return _apply_manager_listing(Membership(), listing)
     return Membership()
 
 
-def _with_listing(own: Membership, listing: managers.Listing, *, has_driver: bool = False) -> Membership:
-    """A server with a driver gets its manager's URL from the sockets of this host."""
+def _apply_manager_listing(
+    own: Membership, listing: managers.Listing, *, has_driver: bool = False
+) -> Membership:
+    """Replaces the members with the manager's list. Adds its URL unless a driver can find that locally."""
     return replace(
         own,
         members=tuple(listing.names),

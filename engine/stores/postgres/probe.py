@@ -9,7 +9,18 @@ from engine.errors import EngineError
 from engine.formats.json_object import Json
 from engine.kinds import NO_FAILOVER, SETUP, Failover
 from engine.parameters import param
-from engine.probes import GOOD, MARK, Leads, Probe, Reading, Session, View, identity, nodes_param, unanswered
+from engine.probes import (
+    GOOD,
+    MARK,
+    Leads,
+    Probe,
+    Reading,
+    Session,
+    View,
+    nodes_param,
+    normalize_address,
+    unanswered,
+)
 from engine.records.samples import Status
 from engine.stores.postgres import followers as postgres_followers
 from engine.stores.postgres.client_options import postgres_options
@@ -82,7 +93,7 @@ class Postgres(Probe):
         options = postgres_options(node.connection, node.host, node.port, *login)
         # chaosboard's other drivers ask for a fast shutdown. In a pod, the image or its operator chooses.
         client = Client(options, self.connections, _leaves_at_shutdown=node.control == "kubernetes")
-        return _Session(self.check, client, identity(node.own_address), node)
+        return _Session(self.check, client, normalize_address(node.own_address), node)
 
 
 @dataclass(frozen=True)
@@ -124,7 +135,7 @@ class _Session(Session, Leads):
             return View(
                 self.me, None, position=position, follows=bool(host or follows), is_delayed=bool(is_delayed)
             )
-        leader = identity(join_address(host, port))
+        leader = normalize_address(join_address(host, port))
         # In containers, the name of the leader may be unknown.
         return View(self.me, leader, position=position, follows=True, is_delayed=bool(is_delayed))
 
@@ -152,10 +163,10 @@ class _Session(Session, Leads):
             settings = await manager.read_settings(self.node, pids)
         if is_cut_off:
             return manager.failover_when_cut_off(settings)
-        survives = await asyncio.to_thread(self._is_apart, manager, pids)
+        survives = await asyncio.to_thread(self._does_manager_survive, manager, pids)
         return manager.failover(settings, survives=survives)
 
-    def _is_apart(self, manager: managers.Manager, pids: Sequence[int]) -> bool:
+    def _does_manager_survive(self, manager: managers.Manager, pids: Sequence[int]) -> bool:
         """Returns whether the node's driver ends only the server, and leaves its manager running."""
         if "local" in self.node.control_params:  # its processes are on another host
             return "process" in self.node.control_params["local"]
@@ -176,7 +187,9 @@ class _Session(Session, Leads):
         yield await manager.read_settings(self.node, await self._pids())
 
     async def _manager(self) -> managers.Manager | None:
-        return managers.of(self.node, "") or managers.of(self.node, (await self._version_and_manager())[1])
+        return managers.manager_of(self.node, "") or managers.manager_of(
+            self.node, (await self._version_and_manager())[1]
+        )
 
     async def _pids(self) -> list[int]:
         from engine.drivers.local import node_pids  # not above: a prober needs no drivers

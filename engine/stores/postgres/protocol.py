@@ -56,7 +56,7 @@ class Postgres(Closing):
     _tasks: set["asyncio.Task[Row | None]"] = field(default_factory=set, init=False)
 
     async def ask(self, query: str) -> Row | None:
-        """The first row of the result. Raises ServerError or WireError."""
+        """Runs a query and returns its first row. Raises ServerError or WireError."""
         connection = await self._take_idle() or await self._connect()
         task = self._start(self._run(connection, query))
         if self._leaves_at_shutdown and time.monotonic() - self._pinged_at > PING_INTERVAL:
@@ -71,7 +71,7 @@ class Postgres(Closing):
     def _start(self, work: Coroutine[None, None, Row | None]) -> "asyncio.Task[Row | None]":
         task = asyncio.get_running_loop().create_task(work)
         self._tasks.add(task)
-        task.add_done_callback(self._done)
+        task.add_done_callback(self._on_task_done)
         return task
 
     async def _leave_if_shutting_down(self) -> None:
@@ -82,7 +82,7 @@ class Postgres(Closing):
         if await asyncio.to_thread(pq.PGconn.ping, text.encode()) == pq.Ping.REJECT:
             await self.reconnect()
 
-    def _done(self, task: "asyncio.Task[Row | None]") -> None:
+    def _on_task_done(self, task: "asyncio.Task[Row | None]") -> None:
         self._tasks.discard(task)
         if not task.cancelled():
             task.exception()  # marks it as seen, or asyncio logs it
@@ -116,7 +116,7 @@ class Postgres(Closing):
         except BaseException as error:
             self._open -= 1
             if isinstance(error, psycopg.Error):
-                raise _refused(str(error)) from None
+                raise _connection_error(str(error)) from None
             raise
 
     async def _run(self, connection: Any, query: str) -> Row | None:
@@ -158,7 +158,7 @@ async def ask_once(options: Options, query: str) -> Row | None:
         return await server.ask(query)
 
 
-def _refused(text: str) -> WireError | ServerError:
+def _connection_error(text: str) -> WireError | ServerError:
     """The error that libpq's message about a failed connection stands for."""
     return (ServerError if "FATAL:" in text else NotConnected)(why_not_connected(text))
 

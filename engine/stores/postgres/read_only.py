@@ -6,7 +6,7 @@ from typing import Any
 from engine.drivers.shared.stores import LEASE, LOCK_TIMEOUT, RENEW_INTERVAL, connection_to
 from engine.errors import EngineError, Refused, Unreachable
 from engine.stores.postgres.switching.servers import Servers
-from engine.target import Node, identity
+from engine.target import Node, normalize_address
 from engine.target.capabilities import Captured
 
 SETTING = "default_transaction_read_only"
@@ -38,7 +38,7 @@ def _servers(node: Node, database: str) -> Servers:
 
 
 def _ask(captured: Captured, query: str, *values: object) -> list[tuple[Any, ...]]:
-    """A pooler may still hand out a session that the fault has just ended."""
+    """Runs a query on the fault's server. Retries behind a pooler, which may lend a session that has ended."""
     servers = Servers.of(captured)
     for _ in range(POOLED_TRIES - 1 if captured.get("is_pooled") else 0):
         with suppress(Unreachable):
@@ -48,7 +48,7 @@ def _ask(captured: Captured, query: str, *values: object) -> list[tuple[Any, ...
 
 class PostgresStore:
     def capture_lock(self, node: Node, table: str, database: str) -> Captured:
-        servers, me = _servers(node, database), identity(node.own_address)
+        servers, me = _servers(node, database), normalize_address(node.own_address)
         if not (found := servers.ask(me, TABLE, table) if table else []):
             raise Refused(f"{node.name} has no table {table!r}.", "Set `table`, and its `database`.")
         name, may_lock, user = found[0]
@@ -66,7 +66,7 @@ class PostgresStore:
     def hold_lock(
         self, captured: Captured, mark: str, alive: Callable[[], bool], ready: Callable[[], None]
     ) -> None:
-        """The settings end with the transaction, so none stays in a pooler."""
+        """Locks the table while `alive()`, in a transaction, so that no setting stays behind in a pooler."""
         with (
             Servers.of(captured).session(captured["me"]) as session,
             session.transaction(force_rollback=True),
@@ -87,16 +87,17 @@ class PostgresStore:
         return bool(Servers.of(captured).ask(captured["me"], HOLDERS, f"chaosboard {mark}", timeout=1))
 
     def unlock(self, captured: Captured, mark: str) -> None:
-        """A session that still waits for the lock does not notice that its client has left."""
+        """Ends the fault's sessions, since one that waits for the lock does not notice that its client left."""
         query = f"SELECT pg_terminate_backend(pid) FROM ({HOLDERS}) AS holders"
         Servers.of(captured).ask(captured["me"], query, f"chaosboard {mark}")
 
     def offers_tls(self, node: Node) -> bool:
         query = "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()"
-        return _servers(node, "").ask(identity(node.own_address), query) == [(True,)]
+        return _servers(node, "").ask(normalize_address(node.own_address), query) == [(True,)]
 
     def capture_sessions(self, node: Node, user: str, database: str) -> Captured:
-        servers, me = _servers(node, database), identity(node.own_address)
+        """Records the role and its current setting. Raises Refused if the login can't change and end its sessions."""
+        servers, me = _servers(node, database), normalize_address(node.own_address)
         if not (found := servers.ask(me, ROLE, user)):
             raise Refused(
                 f"{node.name} has no user {user!r}.", "Set `user` to the application's database user."
@@ -122,7 +123,7 @@ class PostgresStore:
         return captured | {"is_pooled": servers.is_pooled(me)}
 
     def set_read_only(self, captured: Captured, *, on: bool) -> None:
-        """Our own session may be read-only by now."""
+        """Sets or restores the role's default, in a read-write transaction, as this session may be read-only."""
         value = "on" if on else captured["before"]
         change = f"SET {SETTING} = '{value}'" if value else f"RESET {SETTING}"
         _ask(captured, f"BEGIN READ WRITE; ALTER ROLE {captured['role']} {change}; COMMIT")
@@ -131,17 +132,18 @@ class PostgresStore:
         return _ask(captured, VALUE, captured["user"]) == [("on",)]
 
     def sessions(self, captured: Captured) -> list[str]:
-        """A pooler lends the application's sessions to chaosboard too, and renames them."""
+        """Returns the application's sessions. Behind a pooler that includes chaosboard's, as they are shared."""
         return _sessions(captured, "" if captured.get("is_pooled") else NOT_OURS)
 
     def exposed_sessions(self, captured: Captured) -> list[str]:
         return _sessions(captured, "" if captured.get("is_pooled") else NOT_THIS)
 
     def write_marker(self, captured: Captured) -> str:
+        """Returns the number of rows written in the database, or "" while another user has a session there."""
         return "".join(str(rows) for (rows,) in _ask(captured, ROWS_WRITTEN, captured["user"]))
 
     def end_sessions(self, captured: Captured, sessions: Sequence[str]) -> None:
-        """Behind a pooler, the query may run in one of these sessions. It ends that one last, and is sent again."""
+        """Terminates the sessions. Behind a pooler, the query's own session ends last, and it is sent again."""
         query = f"""SELECT pg_terminate_backend(pid) {CLIENTS} AND {SESSION} = ANY(%s)
         ORDER BY pid = pg_backend_pid()"""
         _ask(captured, query, captured["user"], list(sessions))
@@ -153,7 +155,7 @@ def _sessions(captured: Captured, condition: str) -> list[str]:
 
 
 def _may_change(servers: Servers, address: str, place: str) -> bool:
-    """Tries the change and rolls it back, since the rules differ between versions and managed services."""
+    """Returns whether the login may alter the role, by trying it and rolling back, as the rules vary."""
     try:
         servers.ask(address, f"BEGIN READ WRITE; ALTER ROLE {place} SET {SETTING} = on; ROLLBACK")
     except Unreachable:
@@ -164,7 +166,7 @@ def _may_change(servers: Servers, address: str, place: str) -> bool:
 
 
 def _allows_transactions(servers: Servers, address: str) -> bool:
-    """PgBouncer in statement mode closes the connection."""
+    """Returns whether a transaction works, which it does not with PgBouncer in statement mode."""
     try:
         with servers.session(address) as session, session.transaction(force_rollback=True):
             session.execute("SELECT 1")

@@ -49,17 +49,21 @@ class Postgres(Session):
         self._batches: deque[deque[bool]] = deque([deque(), deque()])
 
     def sent(self, data: bytes) -> bytes:
+        """Returns the client's data for the server, with a hidden read-only setting before each write."""
         if self._has_started:
             self.asks_role = bool(_ROLE.search(data))
-            return b"".join(self._guarded(kind, body) for kind, body in _whole(self._from_client, data))
+            return b"".join(
+                self._prepend_read_only(kind, body)
+                for kind, body in _take_complete_messages(self._from_client, data)
+            )
         if self.why_unread or not _is_start(data):
             self.why_unread = ENCRYPTED
         else:
             self._has_started = data[4:6] == b"\0\x03"
         return data
 
-    def _guarded(self, kind: bytes, body: bytes) -> bytes:
-        """Returns the client's message, after the setting where it may write."""
+    def _prepend_read_only(self, kind: bytes, body: bytes) -> bytes:
+        """Returns the client's message, preceded by the hidden read-only setting if it may write."""
         steps, hidden = self._batches[-1], b""
         first, second, *_ = (*body.split(b"\0", 2), b"")
         if kind == b"Q" and _may_write(first):
@@ -79,11 +83,15 @@ class Postgres(Session):
         return hidden + _message(kind, body)
 
     def answered(self, data: bytes) -> bytes:
+        """Returns the server's data for the client, without the answers to the hidden statements."""
         if not self._has_started:
             return data
-        return b"".join(self._shown(kind, body) for kind, body in _whole(self._from_server, data))
+        return b"".join(
+            self._filter_server_message(kind, body)
+            for kind, body in _take_complete_messages(self._from_server, data)
+        )
 
-    def _shown(self, kind: bytes, body: bytes) -> bytes:
+    def _filter_server_message(self, kind: bytes, body: bytes) -> bytes:
         """Returns the server's message, unless it answers a hidden step."""
         steps = self._batches[0]
         if kind in _STEPS_DONE and steps and steps.popleft():
@@ -102,7 +110,7 @@ def _may_write(sql: bytes) -> bool:
     return not _HARMLESS.issuperset(verbs) and verbs[0] not in _ENDING
 
 
-def _whole(buffer: bytearray, data: bytes) -> Iterator[tuple[bytes, bytes]]:
+def _take_complete_messages(buffer: bytearray, data: bytes) -> Iterator[tuple[bytes, bytes]]:
     """Adds `data` to `buffer`, and takes the type and body of each complete message from it."""
     buffer += data
     while len(buffer) >= (size := 1 + max(4, int.from_bytes(buffer[1:5], "big"))):

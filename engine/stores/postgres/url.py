@@ -8,15 +8,15 @@ from urllib.parse import unquote
 
 from engine.target.urls.dialect import Dialect, Parts
 from engine.target.urls.syntax import with_port
-from engine.target.urls.values import one_of, same, switch, whole
+from engine.target.urls.values import identity_mapping, one_of, switch, whole
 
 _SERVER_TYPES = (
     dict.fromkeys(("primary", "master", "preferPrimary"), "read-write")
     | dict.fromkeys(("secondary", "slave"), "standby")
     | dict.fromkeys(("preferSecondary", "preferSlave"), "prefer-standby")
-    | same("any")
+    | identity_mapping("any")
 )
-_LIBPQ_MODES = same("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
+_LIBPQ_MODES = identity_mapping("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
 
 
 class Postgres(Dialect):
@@ -56,7 +56,7 @@ class Postgres(Dialect):
         return replace(parts, scheme=scheme, hosts=tuple(addresses), options=options)
 
     def for_search(self, parts: Parts) -> Parts:
-        """Without a database, drivers take the user's name. A service that is stored without one stays in `postgres`."""
+        """Defaults the database to the user's name, as drivers do. A stored service stays in `postgres`."""
         user = parts.options.get("user", parts.user)
         if user == "postgres" or "PGDATABASE" in os.environ:
             return parts

@@ -52,7 +52,7 @@ class PostgresReader(Reader[Facts]):
             if REFUSED.search(str(error)):
                 raise refused_by(node, str(error)) from None
             raise
-        return facts if facts.unlogged else await _with_other_databases(facts, options, deadline)
+        return facts if facts.unlogged else await _scan_other_databases(facts, options, deadline)
 
     def volatile(self, answers: Mapping[str, Facts]) -> tuple[Volatile, str]:
         name = self.service.name
@@ -96,7 +96,7 @@ class PostgresReader(Reader[Facts]):
         return self.read_from(usual="replicas" if wanted == "prefer-standby" else "leader")
 
 
-async def _with_other_databases(facts: Facts, options: Options, deadline: float) -> Facts:
+async def _scan_other_databases(facts: Facts, options: Options, deadline: float) -> Facts:
     """Searches the unread databases for unlogged relations, since each database has a catalog of its own."""
     found: dict[str, str | None] = {}
     waiting = iter(facts.unread)

@@ -33,7 +33,7 @@ class Aiormq(BrokerLibrary):
         return f"{self.name} (trying one host after another)" if is_list else self.name
 
     def advice_for_kept(self, route: Route) -> str:
-        """A client that has left a silent node may try that node first when it connects again."""
+        """Adds the advice for new connections, since a client may try the silent node first again."""
         return f"{super().advice_for_kept(route)} {self.for_new.advice(route)}".strip()
 
     def advice_for_url(self) -> str:
@@ -67,6 +67,7 @@ class _Publisher(_Session, ConnectsFirst):
             raise Failed("no answer in time") from None
 
     async def connected(self) -> Channel:
+        """Returns the open channel, or connects to the first node that answers. Raises Failed."""
         if self.connection and self.connection.is_open:
             return self.connection
         self.drop()

@@ -85,7 +85,7 @@ class _Dataset(Dataset):
         return [node.name for node in self.target.nodes]
 
     async def holders(self) -> list[str]:
-        """AMQP does not name the members of a queue."""
+        """Returns all nodes for a replicated queue, since AMQP does not name its members, and else none."""
         has_replicas = self.client.queue_type == "quorum" and self.client.members != 1
         return await super().holders() if has_replicas else []
 
@@ -126,8 +126,8 @@ class _Dataset(Dataset):
             arguments["x-quorum-initial-group-size"] = client.members
         return arguments
 
-    def received(self, body: bytes) -> int | None:
-        """The number in a message; None for the messages of the probe and of drains."""
+    def note_received(self, body: bytes) -> int | None:
+        """Marks a message's number as delivered and returns it. Returns None for probe and drain messages."""
         if not body.isdigit():
             return None
         self.awaited.discard(int(body))
@@ -168,7 +168,7 @@ class _Session(SingleConnection[Channel]):
         self.connection = None
 
     async def call(self, call: Call) -> Answer:
-        """A read without an answer has failed: its message was not acknowledged, and is delivered again."""
+        """Runs one queue operation. An unanswered read counts as failed, since its message is delivered again."""
         self.publishing, self.holds = False, 0
         self.place.next()
         try:
@@ -222,7 +222,7 @@ class _Session(SingleConnection[Channel]):
     async def dequeue(self, channel: Channel, _: None) -> int | None:
         self.holds = 1
         while (body := await channel.take(self.dataset.queue)) is not None:
-            if (value := self.dataset.received(body)) is not None:
+            if (value := self.dataset.note_received(body)) is not None:
                 return value
         return None
 
@@ -231,7 +231,7 @@ class _Session(SingleConnection[Channel]):
         dataset, end, ended = self.dataset, f"end {time.monotonic_ns()}".encode(), asyncio.Event()
 
         def receive(body: bytes) -> None:
-            if (value := dataset.received(body)) is not None:
+            if (value := dataset.note_received(body)) is not None:
                 dataset.drained.append(value)
             elif body == end:
                 ended.set()

@@ -3,7 +3,7 @@ from engine.target import Node
 
 
 def amqp_endpoint(node: Node) -> Endpoint:
-    """The connection's `database` is the virtual host."""
+    """Returns the node's AMQP address and login, with the connection's `database` as the virtual host."""
     connection = node.connection
     user, password = connection.login()
     vhost, external = connection.database or "/", bool(connection.tls and connection.certificate)

@@ -58,7 +58,7 @@ class Rabbitmq(System):
             f"cluster_formation.classic_config.nodes.{i + 1} = {member}"
             for i, member in enumerate(erlang_names)
         )
-        mapper = [self._mapper(site, epmd, doors)] if site.links else []
+        mapper = [self._port_mapper(site, epmd, doors)] if site.links else []
         started = {"ERL_AFLAGS": "-start_epmd false"} if mapper else {}
         nodes = []
         for name, place, (port, dist), door in zip(self.names, site.places, numbers, doors, strict=True):
@@ -79,7 +79,7 @@ class Rabbitmq(System):
             )
         return [*nodes, *mapper]
 
-    def _mapper(self, site: Site, port: int, doors: list[Door]) -> Server:
+    def _port_mapper(self, site: Site, port: int, doors: list[Door]) -> Server:
         """A port mapper in place of Erlang's own: it answers with the port of a node's door."""
         place = site.places[0]
         pairs = (f"{n}={d.listen.rpartition(':')[2]}" for n, d in zip(self.names, doors, strict=True))
@@ -98,21 +98,20 @@ class Rabbitmq(System):
         cluster.launch(cluster.group(EPMD))
         cluster.wait(lambda: not any(ports.free(mapper.port) for mapper in cluster.group(EPMD)))
         cluster.launch(cluster.nodes)
-        cluster.wait(lambda: all(self._running(node) for node in cluster.nodes))
+        cluster.wait(lambda: all(self._sees_all_nodes(node) for node in cluster.nodes))
         body = {"durable": True, "arguments": {"x-queue-type": "quorum"}}
         declare = partial(_api, cluster.nodes[0], "PUT", f"queues/%2F/{QUEUE}", body, DECLARE_TIMEOUT)
         cluster.wait(lambda: declare() is not None)
         cluster.wait()
 
-    def _running(self, node: Server) -> bool:
-        """Whether a node sees all nodes run."""
+    def _sees_all_nodes(self, node: Server) -> bool:
         seen = _api(node, "GET", "nodes") or []
         return [node_status.get("running") for node_status in seen] == [True] * self.nodes
 
     def ready(self, cluster: ClusterServers) -> bool:
-        return all(self._running(node) and self._kept(node) for node in cluster.nodes)
+        return all(self._sees_all_nodes(node) and self._is_queue_healthy(node) for node in cluster.nodes)
 
-    def _kept(self, node: Server) -> bool:
+    def _is_queue_healthy(self, node: Server) -> bool:
         """Whether the queue has a leader and all of its members are online."""
         queue = _api(node, "GET", f"queues/%2F/{QUEUE}") or {}
         return bool(queue.get("leader")) and len(queue.get("online") or ()) == self.nodes

@@ -87,7 +87,7 @@ class _Session(ManagedSession):
     async def look(self) -> Reading:
         try:
             if self.logs_in is False:
-                await self._greeting()
+                await self._read_greeting()
                 return GOOD
             return await self._on_channel()
         except ServerError as error:
@@ -102,7 +102,7 @@ class _Session(ManagedSession):
             return unanswered(error)
 
     async def _on_channel(self) -> Reading:
-        """Each check has a connection to itself, so that its timeout ends no other."""
+        """Runs the check on a connection of its own from the pool, so that its timeout ends no other check."""
         while self.idle and not self.idle[-1].is_open:
             self.idle.pop().abort()
         if self.busy >= MAX_CONNECTIONS:
@@ -139,12 +139,12 @@ class _Session(ManagedSession):
         return GOOD
 
     async def _queue_is_down(self) -> bool:
-        """Not so without the management API: the workload also unbinds its queue when it ends."""
+        """Returns whether the management API shows the workload's queue as down. Without it, returns False."""
         with suppress(WireError):
             return await self.queues.is_down()
         return False
 
-    async def _greeting(self) -> bytes:
+    async def _read_greeting(self) -> bytes:
         """The frame connection.start, which needs no login."""
         host, port, tls = self.node.host, self.node.port, self.endpoint.tls
         data = await ask(host, port, HELLO, lambda data: len(data) >= 8 + int.from_bytes(data[3:7]), tls)
@@ -153,14 +153,14 @@ class _Session(ManagedSession):
         return data
 
     async def version(self) -> str:
-        said = amqp.server_properties(await self._greeting())
+        said = amqp.server_properties(await self._read_greeting())
         return f"{said.get('product', 'AMQP')} {said['version']}" if "version" in said else ""
 
     async def view(self) -> View:
         return await self.queues.view()
 
     async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
-        """Needs a user with the tag monitoring. All nodes of a cluster must have the same tick time."""
+        """Yields the settings of all nodes, which must agree on the tick time. Needs the tag monitoring."""
         answer = await self.management.get(f"/api/nodes?columns={','.join(names)}")
         if answer.status == 200:
             for node in json.loads(answer.body):

@@ -67,7 +67,7 @@ class Channel:
 
     @classmethod
     async def open(cls, endpoint: Endpoint, dial_timeout: float | None = None) -> Self:
-        """In confirm mode. Raises NotConnected, or ServerError for a refused login or virtual host.
+        """Opens a channel in confirm mode. Raises NotConnected, or ServerError for a refused login or vhost.
 
         `dial_timeout` limits the seconds until the host has accepted the connection.
         """
@@ -87,8 +87,8 @@ class Channel:
         connection = aiormq.Connection(_url(endpoint), transport_factory=Connected())
         connection.vhost = endpoint.vhost  # a URL can't hold every name
         try:
-            await _answer(connection.connect())
-            return cls(connection, await _answer(connection.channel()), writer.transport)
+            await _await_reply(connection.connect())
+            return cls(connection, await _await_reply(connection.channel()), writer.transport)
         except BaseException as error:
             writer.transport.abort()
             if isinstance(error, Lost):
@@ -111,7 +111,7 @@ class Channel:
         from pamqp.commands import Basic
 
         properties = Basic.Properties(delivery_mode=mode, expiration="0" if expires else None)
-        await _answer(
+        await _await_reply(
             self._channel.basic_publish(
                 body, exchange=exchange, routing_key=key, properties=properties, mandatory=True
             )
@@ -119,7 +119,7 @@ class Channel:
 
     async def take(self, queue: str) -> bytes | None:
         """The first message, which is acknowledged only if it is returned; None if the queue is empty."""
-        message = await _answer(self._channel.basic_get(queue))
+        message = await _await_reply(self._channel.basic_get(queue))
         if message.delivery_tag is None:
             return None
         await self._acknowledge(message)
@@ -132,32 +132,32 @@ class Channel:
             receive(message.body)
             await self._acknowledge(message)
 
-        await _answer(self._channel.basic_qos(prefetch_count=prefetch))
-        await _answer(self._channel.basic_consume(queue, on_message))
+        await _await_reply(self._channel.basic_qos(prefetch_count=prefetch))
+        await _await_reply(self._channel.basic_consume(queue, on_message))
 
     async def _acknowledge(self, message: Any) -> None:
-        """Does not wait, or a timeout could come between the acknowledgement and the record of the message."""
+        """Acknowledges a message without waiting, so that no timeout comes before it is recorded."""
         with suppress(RuntimeError):  # the channel is closed, and the message will arrive again
             await self._channel.basic_ack(message.delivery_tag, wait=False)
 
     async def declare(self, queue: str, *, durable: bool, arguments: dict[str, Any]) -> None:
-        await _answer(self._channel.queue_declare(queue, durable=durable, arguments=arguments))
+        await _await_reply(self._channel.queue_declare(queue, durable=durable, arguments=arguments))
 
     async def bind(self, queue: str, exchange: str, key: str) -> None:
-        await _answer(self._channel.queue_bind(queue, exchange, key))
+        await _await_reply(self._channel.queue_bind(queue, exchange, key))
 
     async def unbind(self, queue: str, exchange: str, key: str) -> None:
-        await _answer(self._channel.queue_unbind(queue, exchange, key))
+        await _await_reply(self._channel.queue_unbind(queue, exchange, key))
 
     async def delete(self, queue: str) -> None:
-        await _answer(self._channel.queue_delete(queue))
+        await _await_reply(self._channel.queue_delete(queue))
 
     async def ping(self) -> None:
         """A request that the broker answers without any queue."""
-        await _answer(self._channel.basic_qos(prefetch_count=0))
+        await _await_reply(self._channel.basic_qos(prefetch_count=0))
 
     def abort(self) -> None:
-        """The broker gives the messages that were not acknowledged to other consumers."""
+        """Cuts the connection at once. The broker redelivers the unacknowledged messages."""
         self._transport.abort()
 
     async def close(self) -> None:
@@ -166,8 +166,10 @@ class Channel:
             if self._connection.is_opened:
                 with suppress(WireError, TimeoutError):
                     async with asyncio.timeout(CLOSE_TIMEOUT):
-                        await _answer(self._channel.close())  # after the acknowledgements that are queued
-                        await _answer(self._connection.close())
+                        await _await_reply(
+                            self._channel.close()
+                        )  # after the acknowledgements that are queued
+                        await _await_reply(self._connection.close())
         finally:
             self.abort()
 
@@ -201,8 +203,8 @@ def _diagnosis(error: ServerError, endpoint: Endpoint) -> str:
     return str(error)
 
 
-async def _answer(request: Awaitable[T]) -> T:
-    """Raises ServerError or Lost. If canceled, it ends at once: aiormq would first talk to the broker."""
+async def _await_reply(request: Awaitable[T]) -> T:
+    """Awaits a request of aiormq. Raises ServerError or Lost, and ends at once if it is canceled."""
 
     async def outcome() -> T | WireError:  # it does not raise, since the caller may be gone
         try:
@@ -210,7 +212,7 @@ async def _answer(request: Awaitable[T]) -> T:
         except asyncio.CancelledError:  # aiormq cancels the requests of a closed connection
             return Lost(CONNECTION_CLOSED)
         except Exception as error:  # it also raises RuntimeError, and a bare Exception
-            return _classed(error)
+            return _translate_error(error)
 
     answer = await asyncio.shield(outcome())
     if isinstance(answer, WireError):
@@ -218,7 +220,7 @@ async def _answer(request: Awaitable[T]) -> T:
     return answer
 
 
-def _classed(error: Exception) -> WireError:
+def _translate_error(error: Exception) -> WireError:
     from aiormq import exceptions
 
     if isinstance(error, exceptions.PublishError):

@@ -48,10 +48,10 @@ class Queues:
             self._listing = asyncio.create_task(self._list_nodes())
             if len(queue.get("online") or ()) == len(queue.get("members") or ()):  # else it may hang
                 await asyncio.wait([self._listing], timeout=NODES_WAIT)
-        return _with_partition(_view_of_queue(self._me, queue), queue, self._nodes)
+        return _mark_if_in_minority(_view_of_queue(self._me, queue), queue, self._nodes)
 
     async def _list_nodes(self) -> None:
-        """Runs in the background, since a frozen node may block this request."""
+        """Refreshes the list of nodes. It runs in the background, since a frozen node may block it."""
         with suppress(WireError):
             self._nodes = await self._get("nodes") or []
 
@@ -61,21 +61,21 @@ class Queues:
 
     async def is_down(self) -> bool:
         """Whether the queue under test is a classic one, on a node that is down."""
-        self._tested = self._tested or await self._newest()
-        queue = await self._under_test() if self._tested else None
+        self._tested = self._tested or await self._newest_workload_queue()
+        queue = await self._read_tested_queue() if self._tested else None
         return bool(queue and queue.get("type") == "classic" and not _leader_of(queue))
 
-    async def _newest(self) -> str:
+    async def _newest_workload_queue(self) -> str:
         """The name of the newest queue of a workload; "" if there is none."""
-        listed = await self._listed(UNDER_TEST)
+        listed = await self._list_queues(UNDER_TEST)
         return max((str(queue["name"]) for queue in listed), default="")
 
-    async def _under_test(self) -> Any:
-        """RabbitMQ 3 finds a classic queue whose node is down only in a listing."""
+    async def _read_tested_queue(self) -> Any:
+        """Returns the workload's queue. RabbitMQ 3 shows a classic queue on a dead node only in a listing."""
         found = await self._queue(self._tested)
-        return found or next(iter(await self._listed(f"^{re.escape(self._tested)}$")), None)
+        return found or next(iter(await self._list_queues(f"^{re.escape(self._tested)}$")), None)
 
-    async def _listed(self, pattern: str) -> list[Any]:
+    async def _list_queues(self, pattern: str) -> list[Any]:
         query = {"name": pattern, "use_regex": "true", "page": 1, "page_size": 500}
         page = await self._get(f"queues/{quote(self.vhost, safe='')}", **query)
         return list(page["items"]) if page else []
@@ -84,7 +84,7 @@ class Queues:
         return await self._get(f"queues/{quote(self.vhost, safe='')}/{quote(name, safe='')}")
 
     async def _get(self, path: str, **query: object) -> Any:
-        """None for what does not exist. Statistics are left out: they would be collected from every node."""
+        """Returns a page of the management API, or None for a 404. It skips statistics, which ask every node."""
         try:
             answer = await self.api.get(f"/api/{path}?{urlencode({**query, 'disable_stats': 'true'})}")
         except NotConnected as error:
@@ -106,7 +106,7 @@ class Queues:
 
 
 def _view_of_queue(me: str, queue: dict[str, Any]) -> View:
-    """The API tells which members of a quorum queue run, but not how much of its log each has."""
+    """Returns the node's view of the queue: its leader, and whether this node's member is online."""
     members = queue.get("members") or ()
     is_offline = me in members and me not in queue.get("online", members)
     if queue.get("type") == "classic" and not queue.get("policy"):  # a policy may add mirrors
@@ -115,7 +115,7 @@ def _view_of_queue(me: str, queue: dict[str, Any]) -> View:
     return View(me, _leader_of(queue), behind=behind, has_copy=not members or me in members)
 
 
-def _with_partition(view: View, queue: dict[str, Any], nodes: list[dict[str, Any]]) -> View:
+def _mark_if_in_minority(view: View, queue: dict[str, Any], nodes: list[dict[str, Any]]) -> View:
     """Marks a node as behind if it counts most nodes as down. Of two halves, the leader is not behind.
 
     With Mnesia, that can outlast the fault. The node then passes its checks, but its record of a quorum queue stays
@@ -132,7 +132,7 @@ def _with_partition(view: View, queue: dict[str, Any], nodes: list[dict[str, Any
 
 
 def _leader_of(queue: dict[str, Any]) -> str | None:
-    """A classic queue has only the node that it is on."""
+    """Returns the queue's leader, or for a classic queue its node while that runs, or None."""
     if queue.get("type") == "classic":
         return queue.get("node") if queue.get("state") not in ("down", "stopped", "crashed") else None
     return queue.get("leader") or None

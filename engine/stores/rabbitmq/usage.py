@@ -62,7 +62,7 @@ class RabbitmqReader(Reader[Facts]):
         return {queue["name"]: queue for queue in facts.queues or () if queue["vhost"] == self._vhost}
 
     def _types(self, facts: Facts) -> dict[str, str]:
-        """Of the queues that can be copied, by name."""
+        """Maps the name of each queue that a test queue could imitate to its type."""
         return {
             name: queue["type"]
             for name, queue in self._in_vhost(facts).items()
@@ -74,7 +74,11 @@ class RabbitmqReader(Reader[Facts]):
 
     def usage(self, answers: Mapping[str, Facts]) -> Usage:
         facts = first(answers) or Facts(None)
-        options, words = self._copied(facts) if self.like and facts.queues is not None else self._usual(facts)
+        options, words = (
+            self._options_like_queue(facts)
+            if self.like and facts.queues is not None
+            else self._default_options(facts)
+        )
         if asked := self.asked("queue_type", "durable"):
             keeps_type = asked.get("queue_type") in (None, options["queue_type"])
             options = options | asked if keeps_type else asked
@@ -82,7 +86,7 @@ class RabbitmqReader(Reader[Facts]):
             words = f"a {lasts} {options['queue_type']} queue, {FROM_URL}"
         return Usage(options, "leader", f"confirmed, persistent messages and {words}")
 
-    def _copied(self, facts: Facts) -> tuple[Json, str]:
+    def _options_like_queue(self, facts: Facts) -> tuple[Json, str]:
         if not (queue := self._in_vhost(facts).get(self.like)):
             raise self.unknown_like(facts)
         if queue["type"] not in TYPES:
@@ -98,7 +102,7 @@ class RabbitmqReader(Reader[Facts]):
         self.has_copied = True
         return options, f"{words}, like the queue {self.like}"
 
-    def _usual(self, facts: Facts) -> tuple[Json, str]:
+    def _default_options(self, facts: Facts) -> tuple[Json, str]:
         types = set(self._types(facts).values())
         if len(types) == 1:
             chosen, source = types.pop(), "the type of all existing queues"
@@ -109,7 +113,7 @@ class RabbitmqReader(Reader[Facts]):
         return {"queue_type": chosen}, f"a durable {chosen} queue, {source}"
 
     def volatile(self, answers: Mapping[str, Facts]) -> tuple[Volatile, str]:
-        """Each node lists the queues of the whole cluster."""
+        """Returns whether a restart may lose messages, and why. Any node lists the whole cluster's queues."""
         facts = first(answers) or Facts(None)
         unknown = f"Can't check whether {self.service.name} has transient messages."
         if facts.queues is None:
@@ -134,7 +138,7 @@ def _why_volatile(queue: Json) -> str:
 
 
 async def _get(api: Management, path: str) -> Any:
-    """Raises WireError or ValueError."""
+    """Returns a JSON page of the management API. Raises WireError or ValueError."""
     answer = await api.get(f"/api/{path}")
     if answer.status != 200:
         raise ValueError(f"status {answer.status}")

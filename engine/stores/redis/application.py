@@ -16,7 +16,7 @@ from engine.stores.redis.client import _Dataset, _Session
 from engine.stores.redis.operations import Command
 from engine.stores.redis.protocol import Redis, ServerError, redis_client
 from engine.stores.redis.role import await_hello, info, is_watched, list_from_sentinel
-from engine.target import Node, Target, identity, join_address, split_address
+from engine.target import Node, Target, join_address, normalize_address, split_address
 from engine.target.connection import Connection
 from engine.wire import WireError
 
@@ -58,7 +58,7 @@ class RedisLibrary(Library):
         self._of_sentinels = replace(node.connection, sentinel=hello.service)
 
     async def _wants_login(self, sentinel: str) -> bool:
-        """A Sentinel without a password refuses the one that the connection has for the servers."""
+        """Returns whether the Sentinel needs a password. One that does not would refuse the servers' login."""
         assert self._of_sentinels
         tls, server_name = self._of_sentinels.context(), self._of_sentinels.server_name
         try:
@@ -69,13 +69,15 @@ class RedisLibrary(Library):
         return False
 
     def name_on(self, route: Route) -> str:
-        """redis-py can't choose among several servers by itself, or expect another name in a certificate."""
+        """Names the client: redis-py, unless it would have to choose among servers or expect another TLS name."""
         is_one_address = len(route.addresses) == 1 or route.sentinels or self._is_cluster
         return self.name if is_one_address and not route.connection.server_name else OWN_CLIENT
 
     def url_route(self, hosts: Sequence[str]) -> Route:
         route = super().url_route(hosts)
-        names_sentinel = not set(map(identity, hosts)).isdisjoint(map(identity, self._sentinels))
+        names_sentinel = not set(map(normalize_address, hosts)).isdisjoint(
+            map(normalize_address, self._sentinels)
+        )
         if known := self._known:  # the URL may have a published port, which is an alias of its container
             names_sentinel |= any(node_at(known, host) for host in hosts)
         return replace(route, sentinels=self._of_sentinels) if names_sentinel else route
@@ -156,7 +158,7 @@ class _ServerSession(_Session):
         return self.route.addresses[0]
 
     async def send(self, commands: Sequence[Command]) -> list[Any]:
-        """Several commands go in a pipeline, since WAIT only covers the writes of its own connection."""
+        """Sends the commands, several in one pipeline, since WAIT covers only its own connection's writes."""
         if len(commands) == 1:
             return [await self.client.execute_command(*commands[0])]
         pipeline = self.client.pipeline(transaction=False)
@@ -165,7 +167,7 @@ class _ServerSession(_Session):
         return list(await pipeline.execute())
 
     async def at_primary(self, *commands: Command, moved: bool = False) -> list[Any]:
-        """Every error leaves the outcome unknown, since the library may have sent the command before."""
+        """Sends the commands to the primary. Any error is Unknown, since the library may have retried."""
         from redis.exceptions import RedisClusterException, RedisError
 
         try:
@@ -176,7 +178,7 @@ class _ServerSession(_Session):
             self.asked = name_at(self.dataset.target, self.address())
 
     def expire(self) -> None:
-        """The observers let the data expire. A second command at once would open a second connection."""
+        """Does nothing, since the observers set the expiry. A command here would open a second connection."""
 
     async def close(self) -> None:
         with suppress(Exception):  # a connection that is broken anyway
@@ -229,7 +231,7 @@ class _ClusterSession(_ServerSession):
         return join_address(owners[0].host, owners[0].port) if owners else ""
 
     async def send(self, commands: Sequence[Command]) -> list[Any]:
-        """WAIT has no key, so it is sent to the node that took the write."""
+        """Sends the commands one by one. WAIT has no key, so it goes to the node that took the write."""
         replies = []
         for command in commands:
             to = self.client.get_node_from_key(self.dataset.key()) if command[0] == "WAIT" else None

@@ -5,7 +5,7 @@ from typing import Any
 
 from engine.errors import EngineError, Unreachable
 from engine.stores.redis.replies import Role, parse_role
-from engine.target import Node, identity, join_address, split_address
+from engine.target import Node, join_address, normalize_address, split_address
 from engine.target.connected import Connected
 from engine.wire import WANTS_PASSWORD, WRONG_PASSWORD, reason, without_arguments
 
@@ -49,7 +49,7 @@ class RedisServers(Connected):
         return redis.Redis.from_pool(pool)
 
     def ask(self, address: str, *words: str | int, login: bool = True, timeout: float = TIMEOUT) -> Any:
-        """The reply, asked once. Raises Unreachable, or EngineError with the server's own words."""
+        """Sends a command once and returns the reply. Raises Unreachable, or EngineError with the server's message."""
         import redis
 
         try:
@@ -65,22 +65,22 @@ class RedisServers(Connected):
             raise Unreachable(f"{address} is not responding: {why}.", "Start it and try again.") from None
 
     def role(self, address: str) -> Role:
-        """Raises EngineError unless the server is a primary or a replica."""
+        """Returns the server's role. Raises EngineError unless it is a primary or a replica."""
         role = parse_role(self.ask(address, "ROLE"))
         if role.name in ("master", "slave"):
             return role
         raise EngineError(f"{address} is not a Redis or Valkey server.")
 
     def ask_sentinel(self, address: str, *words: str | int) -> Any:
-        """As `ask`. Most Sentinels want no login, also where the servers want one, and refuse it then."""
+        """Sends a command to a Sentinel, first without a login, since most of them refuse one."""
         try:
             return self.ask(address, *words, login=False)
         except LoginRefused:
             return self.ask(address, *words)
 
     def address_of(self, node: Node) -> str:
-        """Where the server itself listens; of a node that is a Sentinel, the primary that it names."""
-        address = identity(node.own_address)
+        """Returns the server's own address, or for a Sentinel, that of the primary which it names."""
+        address = normalize_address(node.own_address)
         if not self.connection.sentinel:
             return address
         named = self.ask_sentinel(address, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", self.connection.sentinel)

@@ -1,7 +1,7 @@
 import re
 from collections.abc import Iterator
 
-from engine.proxy.call_tracing.names import Named, Refusal, joined, without_values
+from engine.proxy.call_tracing.names import Named, Refusal, join_names, without_values
 from engine.proxy.call_tracing.protocol import Protocol
 
 _COMMAND = re.compile(rb"\*(\d{1,7})\r\n\$\d{1,3}\r\n([A-Za-z_.]{1,30})\r\n")
@@ -46,27 +46,27 @@ class Redis(Protocol):
         writes = not all(_READS.fullmatch(verb) for verb, _ in own)
         names = (verb if _WITHOUT_KEY.fullmatch(verb) else f"{verb} {key}".strip() for verb, key in own)
         is_pipeline = len(own) > 2 and own[0][0] == "MULTI" and own[-1][0] == "EXEC"
-        name = joined(name for name in names if not (is_pipeline and name in ("MULTI", "EXEC")))
+        name = join_names(name for name in names if not (is_pipeline and name in ("MULTI", "EXEC")))
         return Named(name, "redis", writes, _refusal(sent, data))
 
 
 def _refusal(sent: list[tuple[str, str, int]], data: bytes) -> Refusal | None:
-    """A replica refuses only writes, so the reads in a pipeline with a write succeed."""
+    """Returns how to fail the commands. As on a replica, reads in a pipeline with a write still succeed."""
     verbs = [verb for verb, _, _ in sent]
     errors = {verb: _error_of(verb) for verb in verbs if verb not in (*_NEVER_FAIL, "EXEC")}
     if sent[-1][2] > len(data) and errors:  # the rest of a large value is still to come
         first = next(iter(errors))
         return Refusal(b"+OK\r\n" * verbs.index(first) + _ERRORS[errors[first]])
     if not errors:
-        aborted = _unknown(b"HIDDEN") + data
-        return Refusal(instead=aborted, answers=_with_errors) if verbs[0] == "EXEC" else None
+        aborted = _placeholder_command(b"HIDDEN") + data
+        return Refusal(instead=aborted, answers=_replace_placeholder_errors) if verbs[0] == "EXEC" else None
     error = next(each for each in (b"READONLY", b"BUSY", b"LOADING") if each in errors.values())
     failing = {verb for verb in errors if error == b"BUSY" or errors[verb] == error}
     instead, at = [], 0
     for verb, _, end in sent:
-        instead.append(_unknown(error) if verb in failing else data[at:end])
+        instead.append(_placeholder_command(error) if verb in failing else data[at:end])
         at = end
-    return Refusal(instead=b"".join(instead) + data[at:], answers=_with_errors)
+    return Refusal(instead=b"".join(instead) + data[at:], answers=_replace_placeholder_errors)
 
 
 def _error_of(verb: str) -> bytes:
@@ -75,11 +75,11 @@ def _error_of(verb: str) -> bytes:
     return b"LOADING" if _READS.fullmatch(verb) else b"READONLY"
 
 
-def _unknown(error: bytes) -> bytes:
+def _placeholder_command(error: bytes) -> bytes:
     return b"*1\r\n$%d\r\n%s\r\n" % (len(_UNKNOWN + error), _UNKNOWN + error)
 
 
-def _with_errors(data: bytes) -> bytes:
+def _replace_placeholder_errors(data: bytes) -> bytes:
     return _ITS_ERROR.sub(lambda found: _ERRORS[found[1]], data)
 
 
@@ -93,12 +93,12 @@ def commands(data: bytes) -> Iterator[tuple[str, str, int]]:
                 at = len(data) + 1
                 break
             at = argument.end() + int(argument[1]) + 2
-            key = key if number else _key(data[argument.end() : at - 2].decode("latin-1"))
+            key = key if number else _key_pattern(data[argument.end() : at - 2].decode("latin-1"))
         yield command[2].decode().upper(), key, at
 
 
-def _key(text: str) -> str:
-    """Several values in a row count as one, as in a key that holds JSON."""
+def _key_pattern(text: str) -> str:
+    """Returns the key with its variable parts masked. Several in a row, as in JSON, count as one."""
     return _VALUES.sub("{?}", without_values(text, ":/|{}"))
 
 

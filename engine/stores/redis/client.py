@@ -19,14 +19,19 @@ from engine.clients.shared.following import Goals, Lookout, looks_for_successor
 from engine.clients.shared.leadership import Leadership, Silence, claimants, successor
 from engine.parameters import param
 from engine.records.calls import Answer, Call, DataSpec, Place
-from engine.stores.redis.cluster import cluster_members, members, prefixes_on_other_shards, require_agreement
+from engine.stores.redis.cluster import (
+    cluster_members,
+    prefixes_on_other_shards,
+    require_agreement,
+    shard_members,
+)
 from engine.stores.redis.leader_claims import Poll, named_by_sentinels, poll
 from engine.stores.redis.locks import LockOperations
 from engine.stores.redis.operations import Command, Operations
 from engine.stores.redis.protocol import Argument, ServerError, redis_client, slot_of
 from engine.stores.redis.protocol import Redis as Connection
-from engine.stores.redis.replicas import outsiders, replica_addresses, require_caught_up
-from engine.target import Target, identity
+from engine.stores.redis.replicas import nodes_with_other_data, replica_addresses, require_caught_up
+from engine.target import Target, normalize_address
 from engine.wire import WireError
 
 NO_WRITES = ("READONLY", "NOREPLICAS", "MISCONF", "OOM")  # these stop a script at its first write
@@ -70,7 +75,7 @@ class _Dataset(Dataset):
 
     def __post_init__(self) -> None:
         self.slot = slot_of(self.use.prefix)
-        self.lookout = Lookout(self._look_out)
+        self.lookout = Lookout(self._find_successors)
         self._outsiders: set[str] | None = None
 
     def session(self, number: int, *, last: bool = False) -> "_Session":
@@ -82,7 +87,7 @@ class _Dataset(Dataset):
         return session
 
     def key(self, name: object = None) -> str:
-        """The hash tag keeps all keys in one slot of a cluster, so that they have one leader."""
+        """Returns and remembers the Redis key for `name`. Its hash tag keeps all keys on one shard."""
         prefix = self.use.prefix
         key = prefix if name is None else f"{prefix}/{name}{{{prefix}}}"
         self.used_keys.add(key)
@@ -92,14 +97,17 @@ class _Dataset(Dataset):
         return {"slot": str(self.slot)} if self.in_cluster else {}
 
     def name_of(self, address: str) -> str:
-        """A server that is not a node of the service is named by its address."""
+        """Returns the name of the node at `address`, or the address itself for any other server."""
         for node in self.target.nodes:
-            if identity(address) in (identity(node.address), identity(node.own_address)):
+            if normalize_address(address) in (
+                normalize_address(node.address),
+                normalize_address(node.own_address),
+            ):
                 return node.name
-        return identity(address)
+        return normalize_address(address)
 
     async def prepare(self) -> None:
-        """Only accounts have a value at first."""
+        """Finds the servers that will hold the keys, and stores the starting balances of accounts."""
         if len(self.target.nodes) > 1 or self.use.read_from == "replicas":
             await self.holders()
         if self.use.given:
@@ -108,28 +116,30 @@ class _Dataset(Dataset):
                 await session.at_primary(("HSET", self.key(), *fields), ("EXPIRE", self.key(), LIFETIME))
 
     async def serving(self) -> list[str]:
+        """Returns the servers that the workload uses: the primary, or all if it reads from replicas."""
         if self.use.read_from == "replicas":
             return self.members
         async with self.session(0) as session:
             return [session.server_behind(session.likely(await session.poll()))]
 
     async def holders(self) -> list[str]:
-        """A replica that has lost its primary since the first call is still expected to have the keys."""
+        """Returns the servers that should have the keys, including replicas that have lost their primary."""
         async with self.session(0) as session:
             found = await session.poll()
             primary = session.likely(found)
             if found.shards:
-                self.members = [self.name_of(member) for member in members(found.shards)]
+                self.members = [self.name_of(member) for member in shard_members(found.shards)]
             elif self.target.connection.sentinel:
                 servers = [session.server_behind(primary), *replica_addresses(found.infos[primary])]
                 self.members = list(dict.fromkeys([*self.members, *servers]))
             else:
                 if self._outsiders is None:
-                    self._outsiders = outsiders(found, primary)
+                    self._outsiders = nodes_with_other_data(found, primary)
                 self.members = [name for name in found.answers if name not in self._outsiders]
         return self.members
 
     async def other_shards(self) -> dict[str, Dataset]:
+        """Returns a dataset on each of the other shards of a Redis Cluster, by the shard's name."""
         if self.in_cluster:
             async with self.session(0) as session:
                 (listing,) = await session.at_primary(("CLUSTER", "NODES"))
@@ -140,13 +150,13 @@ class _Dataset(Dataset):
 
     async def replica(self, node: str) -> Session:
         async with self.session(0) as session:
-            primary = await session.find_certain()
+            primary = await session.find_certain_primary()
             if node != primary:
                 await require_caught_up(node, session.to(node), session.to(primary), self.goals)
         return _Session(self, [node], Place(1, 0, "pinned"), from_replicas=True, last=False)
 
-    async def _look_out(self) -> dict[str, str]:
-        """The successor of each deposed primary. It uses new connections, which ask the Sentinels again."""
+    async def _find_successors(self) -> dict[str, str]:
+        """Returns the successor of each deposed primary. New connections make it ask the Sentinels again."""
         async with self.session(0) as session:
             found = await session.poll()
             if found.shards:
@@ -171,7 +181,7 @@ class _Dataset(Dataset):
         await asyncio.gather(*(shard.remove() for shard in self.shards.values()))
 
     async def _remove_abandoned(self, operations: int) -> None:
-        """Scans the database only for a workload whose keys are not known in advance."""
+        """Deletes the keys that a dead process left. It scans only if they are not known in advance."""
         for name in (None, *self.use.keys):
             self.key(name)
         if not self.use.keys and self.use.what not in ("set", "queue"):
@@ -206,7 +216,7 @@ class _Session(Session):
 
     async def call(self, call: Call) -> Answer:
         if self.last:
-            self.primary = await self.find_certain()
+            self.primary = await self.find_certain_primary()
         elif self.looks_out and self.primary:
             self._follow_successor()
         what = self.dataset.use.what
@@ -214,14 +224,14 @@ class _Session(Session):
         return Answer(await getattr(operations, call.f)(call))
 
     def _follow_successor(self) -> None:
-        """Ignores an answer from before this session found its primary."""
+        """Switches to the primary's successor, if one was seen since this session found the primary."""
         current = self.server_behind(self.primary)
         successors = self.dataset.lookout.latest(since=self.found_at) or {}
         if successors.get(current, current) != current:
             self.primary = successors[current]
 
     def to(self, name: str) -> Connection:
-        """The connection to a node, or to another server by its address."""
+        """Returns the connection to a node by its name, or to another server by its address."""
         if name not in self.connections:
             nodes = self.dataset.target.nodes
             node = next((node for node in nodes if node.name == name), None)
@@ -231,14 +241,15 @@ class _Session(Session):
         return self.connections[name]
 
     def server_behind(self, name: str) -> str:
-        """For a Sentinel, the address of the primary that it named."""
+        """Returns the address of the primary that the Sentinel `name` named, or `name` for a server."""
         return self.to(name).primary or name
 
     async def change(self, *command: Argument) -> Any:
-        """Runs a command at the primary, and waits for as many replicas as the client is to wait for."""
+        """Runs a write at the primary, and waits for as many replicas as the option `wait` says."""
         return (await self.changes([command]))[0]
 
     async def changes(self, commands: list[Command]) -> list[Any]:
+        """Runs writes at the primary. Raises Unknown if too few replicas confirm them in time."""
         client = self.dataset.client
         if not client.wait or self.last:
             return await self.at_primary(*commands)
@@ -249,13 +260,15 @@ class _Session(Session):
         return replies
 
     async def read(self, *command: Argument) -> Any:
-        """Runs a command that changes nothing, so that it raises Failed where others raise Unknown."""
+        """Runs a read at the primary or a replica. It changes nothing, so any error becomes Failed."""
         with changing_nothing():
             return (
-                await self._at_replica(command) if self.from_replicas else (await self.at_primary(command))[0]
+                await self._read_at_replica(command)
+                if self.from_replicas
+                else (await self.at_primary(command))[0]
             )
 
-    async def _at_replica(self, command: Command) -> Any:
+    async def _read_at_replica(self, command: Command) -> Any:
         self.asked = self.readers[self.place.next()]
         node = self.to(self.asked)
         try:
@@ -270,7 +283,7 @@ class _Session(Session):
             raise
 
     async def at_primary(self, *commands: Command, moved: bool = False) -> list[Any]:
-        """The replies in order. The commands are sent at once, on one connection. Raises Failed or Unknown."""
+        """Pipelines the commands to the primary, and returns the replies. Raises Failed or Unknown."""
         if not self.primary:
             self.primary, self.found_at = self.likely(await self.poll()), time.monotonic()
         name, primary = self.primary, self.to(self.primary)
@@ -287,8 +300,10 @@ class _Session(Session):
             if isinstance(error, WireError):
                 raise outcome(error) from None
             if moved or not str(error).startswith("MOVED"):
-                raise (Failed if _refused(commands[0], str(error)) else Unknown)(str(error)) from None
-            self.primary = self._moved_to(str(error), primary)  # a Redis Cluster, and nothing has happened
+                raise (Failed if _changed_nothing(commands[0], str(error)) else Unknown)(str(error)) from None
+            self.primary = self._redirect_target(
+                str(error), primary
+            )  # a Redis Cluster, and nothing has happened
             self.found_at = time.monotonic()
         except asyncio.CancelledError:
             self.primary = ""
@@ -302,14 +317,14 @@ class _Session(Session):
                 self.dataset.named.add(primary.primary)
         return await self.at_primary(*commands, moved=True)
 
-    def _moved_to(self, moved: str, asked: Connection) -> str:
-        """The server in an error such as `MOVED 3999 127.0.0.1:6381`."""
+    def _redirect_target(self, moved: str, asked: Connection) -> str:
+        """Returns the server that an error such as `MOVED 3999 127.0.0.1:6381` points to."""
         address = moved.split()[2]
         is_same_host = address.startswith(":")
         return self.dataset.name_of(f"{asked.host}{address}" if is_same_host else address)
 
     async def poll(self, *addresses: str) -> Poll:
-        """Asks the nodes, these addresses, and the other members of a cluster that it has used."""
+        """Asks the nodes, these addresses and the cluster members used so far for their roles."""
         dataset = self.dataset
         names = [node.name for node in dataset.target.nodes]
         if dataset.in_cluster:
@@ -319,16 +334,16 @@ class _Session(Session):
         return found
 
     def likely(self, found: Poll) -> str:
-        """The node that gets the writes. Raises Failed."""
+        """Returns the node that is probably the primary, and so gets the writes. Raises Failed."""
         if not found.shards:
             return self.dataset.leadership.likely(found.answers)
-        owner = self.dataset.name_of(members(found.shards)[0])
+        owner = self.dataset.name_of(shard_members(found.shards)[0])
         if isinstance(answer := found.answers.get(owner), Silence):
             raise Failed(answer.why_not)  # an operation that waited for it would miss the failover
         return owner
 
-    async def find_certain(self) -> str:
-        """The primary for the final read. Raises Failed."""
+    async def find_certain_primary(self) -> str:
+        """Returns the primary for the final read. Raises Failed while there is any doubt about it."""
         has_sentinels = self.dataset.target.connection.sentinel
         if has_sentinels and not self.primary:  # new connections ask the Sentinels again
             await self.close()
@@ -362,8 +377,8 @@ class _Session(Session):
             await self.connections.popitem()[1].close()
 
 
-def _refused(command: Command, error: str) -> bool:
-    """Whether the error means that the command changed nothing. Redis does not roll back a script that fails midway."""
+def _changed_nothing(command: Command, error: str) -> bool:
+    """Returns whether the error proves that nothing changed. A script that fails is not rolled back."""
     if command[0] == "EVAL" and "script" in error:
         return error.startswith(NO_WRITES)
     return error.startswith(REFUSALS)

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from engine.clients import Failed
 from engine.errors import Refused
 from engine.stores.redis.protocol import CLUSTER_SLOTS, slot_of
-from engine.target import identity, join_address
+from engine.target import join_address, normalize_address
 from engine.target.connection import Connection
 
 MAX_TRIES = 100_000  # keys, of which one is in any given slot almost for certain
@@ -61,12 +61,14 @@ class Owner(NamedTuple):
     is_my_primary: bool = False
 
 
-def owner_of(slot: int, members: list[ClusterMember]) -> Owner:
+def find_slot_owner(slot: int, members: list[ClusterMember]) -> Owner:
     my_primaries = [member.primary for member in members if member.is_me]
     for member in members:
         if member.has(slot) and "fail" not in member.flags:
             return Owner(
-                identity(join_address(member.host, member.port)), member.is_me, member.id in my_primaries
+                normalize_address(join_address(member.host, member.port)),
+                member.is_me,
+                member.id in my_primaries,
             )
     return Owner(None)
 
@@ -80,8 +82,8 @@ class Shard(NamedTuple):
     addresses: dict[str, str]  # of the primary and its replicas
 
 
-def shard_of(slot: int, cluster: list[ClusterMember], host: str) -> Shard | None:
-    """`host` is that of the node that answered. None outside a cluster."""
+def find_shard(slot: int, cluster: list[ClusterMember], host: str) -> Shard | None:
+    """Returns the slot's shard as the answering node at `host` sees it, or None outside a cluster."""
     me = next((member.id for member in cluster if member.is_me), None)
     if me is None:
         return None
@@ -94,8 +96,8 @@ def shard_of(slot: int, cluster: list[ClusterMember], host: str) -> Shard | None
     return Shard(me, owner, epoch, addresses)
 
 
-def members(views: Mapping[str, Shard]) -> list[str]:
-    """The newest primary, then its replicas: by name if they answered, or else by address. Raises Failed."""
+def shard_members(views: Mapping[str, Shard]) -> list[str]:
+    """Returns the newest primary and its replicas, by name or else by address. Raises Failed."""
     newest = max(views.values(), key=lambda view: view.epoch)
     if not newest.primary:
         raise Failed("no member of the cluster has the slot of the workload's keys")
@@ -108,7 +110,7 @@ def members(views: Mapping[str, Shard]) -> list[str]:
 
 
 def prefixes_on_other_shards(prefix: str, cluster: list[ClusterMember]) -> dict[str, str]:
-    """Returns a key that begins with `prefix` for each shard but that of `prefix`, by the shard's first slots."""
+    """Returns a key prefix that hashes to each shard except that of `prefix`, by the shard's slots."""
     found = {}
     for member in sorted(filter(lambda each: each.slots, cluster), key=lambda each: each.slots[0].start):
         if not member.has(slot_of(prefix)):

@@ -22,12 +22,13 @@ MAX_SCANS = 10  # of each database; in a larger one, only Celery's key is sure t
 
 
 async def read(effect: Effect, node: Node) -> Reading:
+    """Runs the effect's command at the node, and returns the node's role and the entries found."""
     client = redis_client(node)
     client.database = effect.database or client.database
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT):
             role = await redis_role.role(client)
-        found = await _entries(client, effect.redis[0].upper(), effect.redis[1:])
+        found = await _read_entries(client, effect.redis[0].upper(), effect.redis[1:])
     except (WireError, ServerError, TimeoutError) as error:
         raise Failure(without_arguments(error) or f"no answer within {CONNECT_TIMEOUT} s") from None
     finally:
@@ -63,7 +64,7 @@ async def _keys_with_jobs(client: Redis) -> set[bytes]:
     return keys
 
 
-async def _entries(client: Redis, command: str, arguments: tuple[str, ...]) -> list[Any]:
+async def _read_entries(client: Redis, command: str, arguments: tuple[str, ...]) -> list[Any]:
     if command == "KEYS" and len(arguments) == 1:  # which would block the server
         pages = client.scan("MATCH", arguments[0], "COUNT", SCAN_COUNT)
         return list({key async for page in pages for key in page})

@@ -32,7 +32,7 @@ _VARYING = re.compile(r"[0-9a-f-]{16,}|\d+")
 
 
 async def places(service: Target, traces: Sequence[Trace]) -> AsyncIterator[Place]:
-    """Raises Failure where no primary can be read."""
+    """Yields the keys in which the traces appear, on every primary. Raises Failure if none can be read."""
     why, is_read = "no node is the primary", False
     for node in service.nodes:
         try:
@@ -56,7 +56,7 @@ async def places(service: Target, traces: Sequence[Trace]) -> AsyncIterator[Plac
 
 
 class _Search:
-    """In one database."""
+    """Searches the names and values of the keys of one database."""
 
     def __init__(self, client: Redis, service: str, traces: Sequence[Trace], *, evicts: bool) -> None:
         self._client, self._service, self._traces, self._evicts = client, service, traces, evicts
@@ -67,18 +67,18 @@ class _Search:
             keys.update(key.decode() for key in page if key.isascii())
             if len(keys) >= MAX_KEYS:
                 break
-        patterns = {self._pattern(key): key for key in keys}
+        patterns = {self._key_pattern(key): key for key in keys}
         for pattern, key in patterns.items():
             if pattern:
-                yield await self._place(key, f"keys {pattern}", ["keys", pattern], self._traces[0])
-        unmarked = [key for key in keys if not self._pattern(key)]
+                yield await self._describe_place(key, f"keys {pattern}", ["keys", pattern], self._traces[0])
+        unmarked = [key for key in keys if not self._key_pattern(key)]
         for key in sorted(unmarked, key=lambda key: (bool(_VARYING.search(key)), len(key)))[:MAX_VALUES]:
             with suppress(ServerError):
-                if place := await self._in_value(key):
+                if place := await self._search_value(key):
                     yield place
 
-    def _pattern(self, key: str) -> str:
-        """For all keys like this one, if its name has a mark."""
+    def _key_pattern(self, key: str) -> str:
+        """Returns a pattern for all keys like this one, or "" if its name contains no traced value."""
         trace = self._traces[0]
         mark = next((mark for mark in trace.values if mark in key), "")
         if not mark or trace.by or trace.is_number:
@@ -88,7 +88,8 @@ class _Search:
         )
         return f"{before}{{prefix}}{'?' * 10}{after}"
 
-    async def _in_value(self, key: str) -> Place | None:
+    async def _search_value(self, key: str) -> Place | None:
+        """Returns the key as a place if its elements contain all values of a trace, or else None."""
         if not (read := _READS.get(decode(await self._client.call("TYPE", key)))):
             return None
         size_command, command, *rest = read
@@ -100,10 +101,12 @@ class _Search:
                 why_not = _CAPPED if size in FULL_SIZES - {5} else ""
                 if command == "lrange" and re.search(r"\b(jobs?|tasks?|wait|todo|work)$", words(key)):
                     why_not = "it seems to be a queue"
-                return await self._place(key, f"key {key}", [command, key, *rest], trace, why_not)
+                return await self._describe_place(key, f"key {key}", [command, key, *rest], trace, why_not)
         return None
 
-    async def _place(self, key: str, what: str, command: list[str], trace: Trace, why_not: str = "") -> Place:
+    async def _describe_place(
+        self, key: str, what: str, command: list[str], trace: Trace, why_not: str = ""
+    ) -> Place:
         if await self._client.call("TTL", key) != -1:
             why_not = "it expires"
         elif self._evicts:

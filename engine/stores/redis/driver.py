@@ -34,7 +34,7 @@ class Redis(RedisStore, Driver):
         return why_needed_by_chaosboard(node, node.own_address)
 
     def identify(self, node: Node) -> Server:
-        """The name of a Redis Cluster may lead to any of its nodes, so all its primaries count as one server."""
+        """Returns which server answers. A cluster's name may lead to any node, so its primaries count as one."""
         servers = RedisServers(node.connection)
         address = servers.address_of(node)
         info = servers.ask(address, "INFO")
@@ -48,7 +48,7 @@ class Redis(RedisStore, Driver):
     # Lead
 
     def capture_lead(self, node: Node, to: str, back: bool) -> Captured:
-        """Raises Refused where the node is no primary, or no replica could take the lead."""
+        """Records the primary and its replicas. Raises Refused if the node can't hand over the lead."""
         servers = RedisServers(node.connection)
         me = servers.address_of(node)
         role = servers.role(me)
@@ -69,29 +69,30 @@ class Redis(RedisStore, Driver):
         return {"me": me, "to": to, "replicas": replicas, **servers.captured, **managed}
 
     def hand_over(self, captured: Captured) -> str:
-        """Has another server take the lead, and returns its address."""
+        """Makes a replica the primary, and returns its address."""
         if switchover := managers.switchover(captured):
             return switchover.hand_over()
         return _fail_over(RedisServers.of(captured), captured["me"], captured["to"])
 
     def successor(self, captured: Captured) -> str:
+        """Returns the address of the new primary, or "" if the captured server still leads."""
         if switchover := managers.switchover(captured):
             return switchover.successor()
         servers, me = RedisServers.of(captured), captured["me"]
-        leader = _primary(servers, me)
+        leader = _find_primary(servers, me)
         return "" if servers.run_id(leader) == servers.run_id(me) else leader
 
     def settle(self, captured: Captured) -> None:
-        """Nothing to do: the servers transfer the lead in one step of their own."""
+        """Does nothing, because Redis transfers the lead in one step that can't be left half done."""
 
     def hand_back(self, captured: Captured) -> None:
         servers = RedisServers.of(captured)
-        leads = _primary(servers, captured["me"])
+        leads = _find_primary(servers, captured["me"])
         if leads != captured["me"]:
-            _fail_over(servers, leads, _seen_from(servers, leads, captured["me"]))
+            _fail_over(servers, leads, _replica_address_at(servers, leads, captured["me"]))
 
     def led(self, captured: Captured) -> ReadBack:
-        """Whether the server that the manager, or most of the servers, call the primary is one."""
+        """Checks that there is a primary on which the manager, or most of the servers, agree."""
         if switchover := managers.switchover(captured):
             return switchover.led()
         servers = RedisServers.of(captured)
@@ -108,7 +109,7 @@ class Redis(RedisStore, Driver):
     # Follow
 
     def capture_following(self, node: Node) -> Captured:
-        """Raises Refused where the node is no replica."""
+        """Records which primary the node replicates from. Raises Refused if it is no replica."""
         servers = RedisServers(node.connection)
         me = servers.address_of(node)
         role = servers.role(me)
@@ -126,30 +127,31 @@ class Redis(RedisStore, Driver):
         servers, me = RedisServers.of(captured), captured["me"]
         if not servers.is_primary(me):
             return
-        primary = _primary_now(servers, captured)
+        primary = _current_primary(servers, captured)
         if servers.run_id(primary) != servers.run_id(me):
             servers.ask(me, "REPLICAOF", *split_address(primary))
 
     def follows(self, captured: Captured) -> ReadBack:
+        """Checks that the server replicates again, or has become the primary itself."""
         servers, me = RedisServers.of(captured), captured["me"]
         role = servers.role(me)
         if role.name == "slave":
             if role.link == "connected":
                 return ReadBack(True, f"{me} follows {role.primary}")
             return ReadBack(False, f"{me} does not follow {role.primary} yet: {role.link}", replaced=True)
-        if servers.run_id(_primary_now(servers, captured)) == servers.run_id(me):
+        if servers.run_id(_current_primary(servers, captured)) == servers.run_id(me):
             return ReadBack(True, f"{me} is now the primary")
         return ReadBack(False, f"{me} does not replicate")
 
 
 def _capture_manager(node: Node, to: str = "", back: bool = False) -> Captured:
-    """Returns nothing if no manager watches the node."""
+    """Returns what the node's failover manager needs for a switchover, or {} without a manager."""
     captures = (manager.capture(node, to=to, back=back) for manager in managers.of_kind("redis"))
     return next(filter(None, captures), {})
 
 
-def _primary(servers: RedisServers, address: str) -> str:
-    """The primary above the server at `address`, also over other replicas, or that server itself."""
+def _find_primary(servers: RedisServers, address: str) -> str:
+    """Follows the chain of replication from `address` upward, and returns the primary's address."""
     for _ in range(MAX_HOPS):
         role = servers.role(address)
         if role.name == "master":
@@ -160,13 +162,13 @@ def _primary(servers: RedisServers, address: str) -> str:
 
 def _primary_or_none(servers: RedisServers, address: str) -> str | None:
     try:
-        return _primary(servers, address)
+        return _find_primary(servers, address)
     except EngineError:
         return None
 
 
 def _require_rights_to_attach(servers: RedisServers, node: Node, me: str) -> None:
-    """The server checks the right before the port, so an order with an invalid port shows it and changes nothing."""
+    """Raises LacksRight if REPLICAOF is forbidden. It sends an invalid port, so nothing changes."""
     try:
         servers.run_id(me)
         servers.ask(me, "REPLICAOF", "localhost", "none")
@@ -178,14 +180,14 @@ def _require_rights_to_attach(servers: RedisServers, node: Node, me: str) -> Non
             raise LacksRight(f"Can't detach {node.name}: {error.message}", remedy) from None
 
 
-def _primary_now(servers: RedisServers, captured: Captured) -> str:
-    """The present primary: the manager names it, or the former primary follows it. Raises Unreachable."""
+def _current_primary(servers: RedisServers, captured: Captured) -> str:
+    """Returns the primary that the manager names, or that the former one follows. Raises Unreachable."""
     switchover = managers.switchover(captured)
-    return switchover.leader() if switchover else _primary(servers, captured["primary"])
+    return switchover.leader() if switchover else _find_primary(servers, captured["primary"])
 
 
-def _seen_from(servers: RedisServers, primary: str, me: str) -> str:
-    """The address by which `primary` knows its replica at `me`."""
+def _replica_address_at(servers: RedisServers, primary: str, me: str) -> str:
+    """Returns the address by which `primary` knows its replica at `me`."""
     own_id = servers.run_id(me)
     for replica in servers.role(primary).replicas:
         if servers.run_id(replica) == own_id:
@@ -196,7 +198,7 @@ def _seen_from(servers: RedisServers, primary: str, me: str) -> str:
 
 
 def _fail_over(servers: RedisServers, primary: str, to: str) -> str:
-    """Has the primary hand over to a replica that has caught up; returns the address of the replica."""
+    """Makes the primary hand over to a replica that has caught up, and returns that replica's address."""
     if servers.is_in_cluster(primary):  # there the replica gets the command
         for replica in [to] if to else servers.role(primary).replicas[:1]:
             servers.ask(replica, "CLUSTER", "FAILOVER")

@@ -16,7 +16,7 @@ CLUSTER = "Redis Cluster"  # a setup
 
 
 def cluster_failover(node_timeout: int | None = None) -> Failover:
-    """The timeout counts from a ping, and gossip may take half of it again to spread the failure."""
+    """Returns the expected failover time: the node timeout in ms, and half of it again for gossip."""
     return Failover.by(1.5 * (node_timeout or 15_000) / 1000 + 5, "cluster-node-timeout", node_timeout)
 
 

@@ -9,7 +9,7 @@ from typing import NamedTuple, TypeVar
 
 from engine.clients import Failed
 from engine.clients.shared.leadership import Answers, Claim, Silence, claimants
-from engine.stores.redis.cluster import Shard, cluster_members, shard_of
+from engine.stores.redis.cluster import Shard, cluster_members, find_shard
 from engine.stores.redis.protocol import Redis, ServerError
 from engine.stores.redis.role import Info, info, role
 from engine.wire import WireError
@@ -27,12 +27,12 @@ class Poll(NamedTuple):
 
 
 async def poll(nodes: Mapping[str, Redis], slot: int) -> Poll:
-    """Asks all nodes at once. Raises Failed if it is canceled."""
+    """Asks all nodes at once whether they are the primary. Raises Failed if it is canceled."""
     answers: dict[str, Claim | Silence] = {}
     infos: dict[str, Info] = {}
     shards: dict[str, Shard] = {}
     try:
-        replies = await asyncio.gather(*(_ask(node, slot) for node in nodes.values()))
+        replies = await asyncio.gather(*(_ask_role(node, slot) for node in nodes.values()))
         for name, (answer, its_info, shard) in zip(nodes, replies, strict=True):
             answers[name], infos[name] = answer, its_info
             if shard:
@@ -47,11 +47,14 @@ async def poll(nodes: Mapping[str, Redis], slot: int) -> Poll:
     return Poll(answers, infos, shards)
 
 
-async def _ask(node: Redis, slot: int) -> tuple[Claim | Silence, Info, Shard | None]:
+async def _ask_role(node: Redis, slot: int) -> tuple[Claim | Silence, Info, Shard | None]:
+    """Returns the node's claim to be the primary, its INFO fields, and its view of the slot's shard."""
     try:
         async with asyncio.timeout(FIND_TIMEOUT):
             its, fields, members = await asyncio.gather(
-                role(node), _if_allowed(info(node), {}), _if_allowed(node.call("CLUSTER", "NODES"), b"")
+                role(node),
+                _reply_or_default(info(node), {}),
+                _reply_or_default(node.call("CLUSTER", "NODES"), b""),
             )
     except (WireError, ServerError, TimeoutError) as error:
         return Silence(str(error) or "no answer in time"), {}, None
@@ -59,24 +62,24 @@ async def _ask(node: Redis, slot: int) -> tuple[Claim | Silence, Info, Shard | N
         return Silence("the nodes are Sentinels: set `sentinel` in the connection"), {}, None
     store = fields.get("run_id", node.primary)
     claim = Claim(its.name == "master", f"the role is {its.name}", followed=bool(its.replicas), store=store)
-    return claim, fields, shard_of(slot, cluster_members(members), node.host)
+    return claim, fields, find_shard(slot, cluster_members(members), node.host)
 
 
 async def _has_the_sentinels(new: Redis, old: Redis) -> bool:
-    """Whether most Sentinels reach only the promoted node. If they reach both, they will undo the promotion."""
+    """Returns whether most Sentinels reach only the promoted node. Otherwise they undo the promotion."""
     try:
         async with asyncio.timeout(FIND_TIMEOUT):
-            return await _active_sentinels(new) > 2 * await _active_sentinels(old)
+            return await _count_active_sentinels(new) > 2 * await _count_active_sentinels(old)
     except (WireError, ServerError, TimeoutError):
         return False
 
 
-async def _active_sentinels(node: Redis) -> int:
+async def _count_active_sentinels(node: Redis) -> int:
     idle_times = SENTINEL_IDLE.findall(await node.call("CLIENT", "LIST", "TYPE", "normal"))
     return sum(int(idle) <= MAX_SENTINEL_IDLE for idle in idle_times)
 
 
-async def _if_allowed(reply: Awaitable[T], otherwise: T) -> T:
+async def _reply_or_default(reply: Awaitable[T], otherwise: T) -> T:
     try:
         return await reply
     except ServerError:
@@ -84,7 +87,7 @@ async def _if_allowed(reply: Awaitable[T], otherwise: T) -> T:
 
 
 def named_by_sentinels(answers: Answers) -> str:
-    """One of the majority of Sentinels that name the same primary. Raises Failed without such a majority."""
+    """Returns one of a majority of Sentinels that name the same primary. Raises Failed without one."""
     stores = {
         name: claim.store for name, claim in answers.items() if isinstance(claim, Claim) and claim.leads
     }

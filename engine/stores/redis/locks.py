@@ -32,6 +32,7 @@ class LockOperations(Operations):
         return call.value
 
     async def update(self, call: Call) -> Any:
+        """Writes the value that the lock guards. A fenced write fails unless the token still holds the lock."""
         token, number = call.value["token"], call.value["to"]
         if not call.value["fenced"]:
             await self.write(Call("write", number, call.key))

@@ -21,20 +21,21 @@ WITHOUT_LOGIN: Json = {"user": "", "password": "", "port_only": True}
 
 
 async def read(node: Node) -> Membership:
+    """Asks a server or a Sentinel for its role and for the other members of its group."""
     try:
         async with redis_client(node, node.address) as client:
             with suppress(ServerError):  # it is a server
-                return await _of_sentinel(client, node.connection.sentinel)
+                return await _read_sentinel_members(client, node.connection.sentinel)
             server = await info(client)
             own = Membership("primary" if server["role"] == "master" else "replica", node_id=server["run_id"])
             if server.get("cluster_enabled") == "1":
-                return await _in_cluster(client, own)
-            return await _in_replication(client, own, server)
+                return await _add_cluster_members(client, own)
+            return await _add_replication_members(client, own, server)
     except ServerError as error:
         raise Lost(str(error)) from None
 
 
-async def _of_sentinel(client: Redis, wanted: str) -> Membership:
+async def _read_sentinel_members(client: Redis, wanted: str) -> Membership:
     primaries = {row["name"]: row for row in await list_from_sentinel(client, "MASTERS")}
     if not primaries:
         return Membership("sentinel", cluster="Sentinels", connection={"port_only": True}, is_helper=True)
@@ -66,7 +67,7 @@ async def _of_sentinel(client: Redis, wanted: str) -> Membership:
 
 
 async def _has_needless_login(client: Redis) -> bool:
-    """Whether the client has a login, and the Sentinel answers without one. Libraries then must not send it."""
+    """Returns whether the Sentinel answers without the client's login. Libraries must then omit it."""
     if not client.login[1]:
         return False
     try:
@@ -76,7 +77,7 @@ async def _has_needless_login(client: Redis) -> bool:
     return True
 
 
-async def _in_cluster(client: Redis, own: Membership) -> Membership:
+async def _add_cluster_members(client: Redis, own: Membership) -> Membership:
     for member in cluster_members(await client.call("CLUSTER", "NODES")):
         address = address_of(member.host, member.port)
         if member.is_me:
@@ -90,7 +91,8 @@ async def _in_cluster(client: Redis, own: Membership) -> Membership:
     )
 
 
-async def _in_replication(client: Redis, own: Membership, server: dict[str, str]) -> Membership:
+async def _add_replication_members(client: Redis, own: Membership, server: dict[str, str]) -> Membership:
+    """Adds the server's replicas, its primary, and a Sentinel that watches it to `own`."""
     members = [address_of(host, port) for host, port in replica_endpoints(server)]
     if "master_host" in server:
         members.append(address_of(server["master_host"], server["master_port"]))

@@ -85,7 +85,7 @@ class Operations:
         return call.value
 
     async def _change_expiring(self, f: str, key: str, value: Any) -> None:
-        """Also lets the key expire, in case this process dies before it removes it."""
+        """Runs a write and sets the key's expiry, in case this process dies before it removes the key."""
         await self.session.changes([(f, key, value), ("EXPIRE", key, LIFETIME)])
 
     async def transfer(self, call: Call) -> Any:
@@ -109,20 +109,20 @@ class Operations:
         return [int(value) for value in await self.session.change("EVAL", DRAIN, 1, self.key(call))]
 
     async def txn(self, call: Call) -> Any:
-        script, names, arguments = _script(call.value, self.key_of, lists=self.what == "list-append")
+        script, names, arguments = _build_script(call.value, self.key_of, lists=self.what == "list-append")
         at_replica = self.session.from_replicas and all(f == "r" for f, _, _ in call.value)
         send = self.session.read if at_replica else self.session.change
         replies = await send("EVAL", script, len(names), *names, *arguments)
         return [
-            [f, key, _parse(reply) if f == "r" else value]
+            [f, key, _parse_numbers(reply) if f == "r" else value]
             for (f, key, value), reply in zip(call.value, replies, strict=True)
         ]
 
 
-def _script(
+def _build_script(
     steps: list[Any], key_of: Callable[[object], str], *, lists: bool
 ) -> tuple[str, list[str], list[Argument]]:
-    """The transaction as a script, which Redis runs alone; then its keys and its arguments."""
+    """Returns the transaction as a Lua script, which Redis runs atomically, with its keys and arguments."""
     lines, names, arguments = ["local done = {}"], list[str](), list[Argument]()
     for number, (f, key, value) in enumerate(steps, 1):
         names.append(key_of(key))
@@ -140,7 +140,7 @@ def _script(
     return "\n".join([*lines, "return done"]), names, arguments
 
 
-def _parse(reply: Any) -> Any:
+def _parse_numbers(reply: Any) -> Any:
     if isinstance(reply, list):
         return [int(element) for element in reply]
     return None if reply is None else int(reply)

@@ -8,9 +8,20 @@ from engine.formats.json_object import Json
 from engine.formats.text import shorten
 from engine.kinds import NO_FAILOVER, SETUP, Failover
 from engine.parameters import param
-from engine.probes import GOOD, MARK, Leads, Probe, Reading, Session, View, identity, nodes_param, unanswered
+from engine.probes import (
+    GOOD,
+    MARK,
+    Leads,
+    Probe,
+    Reading,
+    Session,
+    View,
+    nodes_param,
+    normalize_address,
+    unanswered,
+)
 from engine.records.samples import Status
-from engine.stores.redis.cluster import Owner, cluster_members, named_slot, owner_of
+from engine.stores.redis.cluster import Owner, cluster_members, find_slot_owner, named_slot
 from engine.stores.redis.kind import CLUSTER, cluster_failover
 from engine.stores.redis.protocol import CLUSTER_SLOTS, ServerError, encode, redis_client, slot_of
 from engine.stores.redis.protocol import Redis as Client
@@ -63,7 +74,7 @@ class Redis(Probe):
         return f"SET {MARK}:probe" if self.check == "write" else self.check.upper()
 
     def session(self, node: Node) -> Session:
-        me = identity(node.own_address)
+        me = normalize_address(node.own_address)
         return _Session(
             REQUESTS[self.check],
             self.check == "role",
@@ -97,22 +108,22 @@ class _Session(Session, Leads):
             if not self.must_lead:
                 await self.client.exchange(self.request)
             elif (name := (await role(self.client)).name) != "master":
-                if name == "sentinel" and (why := await self._unnamed_sentinel()):
+                if name == "sentinel" and (why := await self._diagnose_sentinel()):
                     return Reading(False, why)
                 return Reading(False, f"the role is {name}", Status.STANDBY)
         except ServerError as error:
             if str(error).startswith("MOVED"):
-                return await self._look_at_own_slot()
-            if str(error).startswith(("ERR", "WRONGPASS")) and (why := await self._unnamed_sentinel()):
+                return await self._write_to_own_slot()
+            if str(error).startswith(("ERR", "WRONGPASS")) and (why := await self._diagnose_sentinel()):
                 return Reading(False, why)
             standby = str(error).startswith(STANDBY_ERRORS)
-            return Reading(False, _advice(str(error)), Status.STANDBY if standby else Status.BAD)
+            return Reading(False, _explain_login_error(str(error)), Status.STANDBY if standby else Status.BAD)
         except WireError as error:
             return unanswered(error)
         return GOOD
 
-    async def _unnamed_sentinel(self) -> Diagnosis | None:
-        """The error for a Sentinel whose connection lacks the name of the service; None for any other node."""
+    async def _diagnose_sentinel(self) -> Diagnosis | None:
+        """Returns the error for a Sentinel whose connection lacks the service's name, or else None."""
         try:
             primaries = [] if self.client.sentinel else await list_from_sentinel(self.client, "MASTERS")
         except (ServerError, WireError):
@@ -121,11 +132,11 @@ class _Session(Session, Leads):
         text = f"this node is a Sentinel: set `sentinel` in the connection to {shorten(names, 60)}"
         return Diagnosis(text, "sentinel") if names else None
 
-    async def _look_at_own_slot(self) -> Reading:
-        """Of a node of a Redis Cluster: writes a key that belongs to it, now and from now on."""
+    async def _write_to_own_slot(self) -> Reading:
+        """Switches the probe to a key in one of this cluster node's own slots, and writes that key."""
         try:
             members = cluster_members(await self.client.call("CLUSTER", "NODES"))
-            key = _key_for(next(member.slots for member in members if member.is_me))
+            key = _key_in_slots(next(member.slots for member in members if member.is_me))
             if not key:
                 return Reading(False, "it is a replica", Status.STANDBY)
             self.request = encode("SET", key, "1", "EX", 60)
@@ -137,35 +148,36 @@ class _Session(Session, Leads):
         return GOOD
 
     async def view(self) -> View:
+        """Returns which server this node considers the primary, and how far its replication has come."""
         try:
             its = await role(self.client)
         except ServerError as error:
             raise Lost(str(error)) from None
-        if its.name == "sentinel" and (why := await self._unnamed_sentinel()):
+        if its.name == "sentinel" and (why := await self._diagnose_sentinel()):
             raise Lost(why)
         behind = LINK_STATES.get(its.link, "it can't connect to the primary")
         if (owner := await self._owner_of_slot()) and not owner.is_me:
             position = its.position if owner.is_my_primary else None
             return View(self.me, owner.address, position=position, follows=bool(owner.address), behind=behind)
         if its.name == "master" and await self._takes_writes():
-            return View(self.me, identity(self.client.primary) or self.me, position=its.position)
+            return View(self.me, normalize_address(self.client.primary) or self.me, position=its.position)
         # After a failover, the primary may have an unknown address.
-        source = identity(its.primary) if its.link in ("connected", "sync") else None
+        source = normalize_address(its.primary) if its.link in ("connected", "sync") else None
         return View(self.me, source, position=its.position, follows=bool(source), behind=behind)
 
     async def _owner_of_slot(self) -> Owner | None:
-        """None without a slot, and outside a Redis Cluster."""
+        """Returns the primary of the connection's slot, or None without a slot or a Redis Cluster."""
         if self.slot is None:
             return None
         try:
-            return owner_of(self.slot, cluster_members(await self.client.call("CLUSTER", "NODES")))
+            return find_slot_owner(self.slot, cluster_members(await self.client.call("CLUSTER", "NODES")))
         except ServerError as error:
             if str(error).startswith(("ERR", "NOPERM")):  # others pass, such as LOADING
                 self.slot = None
             return None
 
     async def _takes_writes(self) -> bool:
-        """A primary takes none while it loads its data, or while it has too few replicas."""
+        """Returns whether a write succeeds. A primary refuses while it loads data or lacks replicas."""
         try:
             await self.client.exchange(self.trial)
         except ServerError as error:
@@ -176,7 +188,7 @@ class _Session(Session, Leads):
         return True
 
     async def _follower(self) -> Follower:
-        """In a Redis Cluster, only the primaries vote."""
+        """Returns what kind of follower the node is. In a Redis Cluster, only the primaries vote."""
         server = await info(self.client)
         if server.get("cluster_enabled") == "1":
             owner, is_primary = await self._owner_of_slot(), server["role"] == "master"
@@ -200,12 +212,12 @@ class _Session(Session, Leads):
             return None
         if not found:
             return None if found is None else NO_FAILOVER
-        if manager := managers.of(self.node, found[SETUP]):
+        if manager := managers.manager_of(self.node, found[SETUP]):
             return manager.failover(found)
         return cluster_failover(int(found[NODE_TIMEOUT]) if NODE_TIMEOUT in found else None)
 
     async def _failover_settings(self) -> Json | None:
-        """Returns nothing if no manager is recognized, and None for a replica. Raises WireError or ServerError."""
+        """Returns the failover settings, {} without a manager, or None for a replica. Raises WireError or ServerError."""
         if not self.client.sentinel:
             server = await info(self.client)
             if server.get("cluster_enabled") == "1":
@@ -234,13 +246,12 @@ class _Session(Session, Leads):
         await self.client.close()
 
 
-def _key_for(owned: list[range]) -> str:
-    """Returns a key in one of these slots."""
+def _key_in_slots(owned: list[range]) -> str:
     keys = (f"{MARK}:probe:{number}" for number in range(20 * CLUSTER_SLOTS if owned else 0))
     return next((key for key in keys if any(slot_of(key) in slots for slots in owned)), "")
 
 
-def _advice(error: str) -> str:
+def _explain_login_error(error: str) -> str:
     if error.startswith("NOAUTH"):
         return WANTS_PASSWORD.quoting(error)
     if error.startswith("WRONGPASS") or "invalid username-password" in error:

@@ -39,7 +39,7 @@ def encode(*arguments: Argument) -> bytes:
 
 
 def slot_of(key: str) -> int:
-    """The slot of a Redis Cluster that a key belongs to: by what is in its first braces, if anything."""
+    """Returns the key's slot in a Redis Cluster. If the key has a `{tag}`, only the tag counts."""
     _, brace, rest = key.partition("{")
     tag, end, _ = rest.partition("}")
     return crc_hqx((tag if brace and end and tag else key).encode(), 0) % CLUSTER_SLOTS
@@ -84,12 +84,12 @@ class _Connection(asyncio.Protocol):
                 reply = self.reader.gets()
                 if reply is False:
                     return
-                self._answer(self.pending.popleft(), reply)
+                self._deliver_reply(self.pending.popleft(), reply)
         except hiredis.ProtocolError as error:
             alert = data[:2] == b"\x15\x03"  # of TLS
             self.end(WANTS_TLS if alert else Reason(f"not a Redis answer: {error}", Cause.OTHER_PROTOCOL))
 
-    def _answer(self, request: _Request, reply: Any) -> None:
+    def _deliver_reply(self, request: _Request, reply: Any) -> None:
         if request.done.done():
             return
         if isinstance(reply, ServerError):
@@ -101,6 +101,7 @@ class _Connection(asyncio.Protocol):
         self.end(reason(error) if error else CLOSED_EARLY)
 
     def end(self, text: str) -> None:
+        """Aborts the connection, and fails all pending requests with the reason `text`."""
         self.client.lost(self)
         while self.pending:
             request = self.pending.popleft()
@@ -132,11 +133,11 @@ class Redis(Closing):
         return join_address(self.host, self.port)
 
     async def call(self, *arguments: Argument) -> Any:
-        """The reply. Raises WireError, or ServerError for an error reply."""
+        """Sends a command, and returns the reply. Raises WireError, or ServerError for an error reply."""
         return await self.exchange(encode(*arguments))
 
     async def exchange(self, data: bytes) -> Any:
-        """As `call`, for an encoded command.
+        """Sends an encoded command, connecting first if needed, and returns the reply.
 
         If it is canceled before the command was sent, it raises NotSent instead of CancelledError.
         """
@@ -165,10 +166,10 @@ class Redis(Closing):
         if self._opening is None and not self._closed:
             loop = asyncio.get_running_loop()
             self._opening = loop.create_task(self._open())
-            self._opening.add_done_callback(self._opened)
+            self._opening.add_done_callback(self._finish_connecting)
 
     async def _open(self) -> "tuple[asyncio.Transport, _Connection]":
-        """A connection that is logged in. Raises OSError, or ServerError where the login is refused."""
+        """Opens a connection and logs in. Raises OSError, or ServerError if the login is refused."""
         host, port = await self._find_primary() if self.sentinel else (self.host, self.port)
         transport, connection = await self._dial(host, port)
         try:
@@ -192,7 +193,7 @@ class Redis(Closing):
             raise ServerError(without_arguments(error)) from None
 
     async def _find_primary(self) -> tuple[str, int]:
-        """Most Sentinels want no login, also where the servers want one, and refuse it then."""
+        """Asks the Sentinel for the primary's address. It logs in only if asked to, since most refuse a login."""
         question = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", self.sentinel)
         transport, connection = await self._dial(self.host, self.port)
         try:
@@ -211,7 +212,8 @@ class Redis(Closing):
         self.primary = join_address(host, port)
         return host, port
 
-    def _opened(self, task: "asyncio.Task[tuple[asyncio.Transport, _Connection]]") -> None:
+    def _finish_connecting(self, task: "asyncio.Task[tuple[asyncio.Transport, _Connection]]") -> None:
+        """Sends the waiting requests over the new connection, or fails them if it could not be opened."""
         self._opening = None
         waiting = [request for request in self._waiting if not request.done.done()]
         error = None if task.cancelled() else task.exception()
@@ -237,6 +239,7 @@ class Redis(Closing):
             self._connection.end("closed by us")
 
     def lost(self, connection: _Connection) -> None:
+        """Forgets the connection that has ended, so that the next command opens a new one."""
         if self._connection is connection:
             self._connection = None
 
@@ -268,7 +271,7 @@ class Redis(Closing):
 
 
 def redis_client(node: Node, address: str = "") -> Redis:
-    """A client of the node, or of another `address` of its service."""
+    """Returns a client of the node, or of another `address` of its service."""
     connection = node.connection
     host, port = split_address(address or node.address)
     return Redis(

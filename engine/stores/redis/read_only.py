@@ -21,6 +21,7 @@ PROBES: tuple[tuple[str | int, ...], ...] = (
 
 class RedisStore:
     def capture_lock(self, node: Node, table: str, database: str) -> Captured:
+        """Checks that the server's writes can be paused, and records how to reach it."""
         if table:
             raise Refused("Redis has no tables to lock.", "Leave `table` empty to pause all writes.")
         servers = RedisServers(node.connection)
@@ -39,12 +40,14 @@ class RedisStore:
     def hold_lock(
         self, captured: Captured, mark: str, alive: Callable[[], bool], ready: Callable[[], None]
     ) -> None:
+        """Keeps the server's writes paused for as long as `alive` returns true."""
         while alive():
             RedisServers.of(captured).ask(captured["me"], "CLIENT", "PAUSE", int(PAUSE * 1000), "WRITE")
             ready()
             time.sleep(RENEW_INTERVAL)  # each pause is short, so that it ends soon after a kill
 
     def is_locked(self, captured: Captured, mark: str) -> bool:
+        """Returns whether writes are paused, by sending a harmless command that waits as a write does."""
         servers = RedisServers.of(captured)
         for probe in PROBES:
             try:
@@ -63,12 +66,13 @@ class RedisStore:
         )
 
     def unlock(self, captured: Captured, mark: str) -> None:
+        """Waits for the last pause to expire."""
         with suppress(EngineError):  # `is_locked` tells
             wait_until(lambda: not self.is_locked(captured, mark), 2 * PAUSE, 0.01)
 
 
 def _require_answer(servers: RedisServers, address: str) -> None:
-    """A server that is down answers no PING either. A refusal of PING is an answer too."""
+    """Raises Unreachable if the server is down, rather than paused. A refused PING counts as an answer."""
     try:
         servers.ask(address, "PING")
     except Unreachable:

@@ -33,6 +33,7 @@ class Redis(Session):
         self._rest = self._error = b""  # an incomplete command, and an incomplete error
 
     def sent(self, data: bytes) -> bytes:
+        """Rewrites the client's writes so that the server rejects them, and returns the bytes to forward."""
         if self.why_unread:
             return data
         data, passed, at = self._rest + data, b"", 0
@@ -41,13 +42,14 @@ class Redis(Session):
             if end > len(data):
                 break
             self.asks_role |= verb == "ROLE" or (verb, key.lower()) == ("INFO", "replication")
-            passed, at = passed + _guarded(verb, data[at:end]), end
+            passed, at = passed + _disable_write(verb, data[at:end]), end
         self._rest = rest = data[at:]
         if rest[:1] not in (b"", b"*") or (rest.count(b"\n") >= 3 and not redis.Redis.begins(rest)):
             self.why_unread, passed, self._rest = UNKNOWN, passed + rest, b""
         return passed
 
     def answered(self, data: bytes) -> bytes:
+        """Turns the errors for rewritten commands into READONLY, and returns the bytes for the client."""
         data, refused = _ITS_ERROR.subn(redis.READ_ONLY, self._error + data)
         self.refused += refused
         unfinished = _UNFINISHED_ERROR.search(data)
@@ -55,7 +57,8 @@ class Redis(Session):
         return data.removesuffix(self._error)
 
 
-def _guarded(verb: str, command: bytes) -> bytes:
+def _disable_write(verb: str, command: bytes) -> bytes:
+    """Returns an unknown command for a write, the read-only form for a script, or else the command."""
     count, _, _, arguments = command.split(b"\r\n", 3)
     if verb in _SCRIPTS:
         return b"%b\r\n$%d\r\n%b_RO\r\n%b" % (count, len(verb) + 3, verb.encode(), arguments)

@@ -10,8 +10,8 @@ from engine.target import join_address
 from engine.wire import WireError
 
 
-def outsiders(poll: Poll, primary: str) -> set[str]:
-    """The nodes that have other data than the primary: Sentinels, other primaries and their replicas."""
+def nodes_with_other_data(poll: Poll, primary: str) -> set[str]:
+    """Returns the nodes that don't share the primary's data: Sentinels, other primaries and their replicas."""
     stream = poll.infos[primary].get("master_replid")
     return {
         name
@@ -25,8 +25,8 @@ def replica_addresses(primary: Info) -> list[str]:
 
 
 async def require_caught_up(name: str, replica: Redis, primary: Redis, goals: Goals[int]) -> None:
-    """Raises Behind, Unsupported or Failed. Offsets are comparable only within one replication ID."""
-    source, own = await _progress(primary), await _progress(replica)
+    """Raises Behind, Unsupported or Failed unless the replica has the primary's replication ID and offset."""
+    source, own = await _read_progress(primary), await _read_progress(replica)
     if own.get("run_id", name) == source.get("run_id"):
         return
     if own["role"] == "master":
@@ -39,7 +39,7 @@ async def require_caught_up(name: str, replica: Redis, primary: Redis, goals: Go
     goals.reached(name)
 
 
-async def _progress(node: Redis) -> Info:
+async def _read_progress(node: Redis) -> Info:
     try:
         return await info(node)
     except (ServerError, WireError) as error:

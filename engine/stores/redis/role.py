@@ -15,7 +15,7 @@ def is_forbidden(error: Exception) -> bool:
 
 
 async def role(client: Redis) -> Role:
-    """Raises WireError or ServerError."""
+    """Returns the server's role, from HELLO if ROLE is forbidden. Raises WireError or ServerError."""
     try:
         return parse_role(await client.call("ROLE"))
     except ServerError as error:
@@ -33,7 +33,7 @@ async def greet(client: Redis) -> dict[str, Any]:
 
 
 async def info(client: Redis, section: str = "default") -> Info:
-    """The fields of a section of INFO. Raises WireError or ServerError."""
+    """Returns the fields of a section of INFO. Raises WireError or ServerError."""
     lines = (await client.call("INFO", section)).decode(errors="replace").splitlines()
     return dict(line.split(":", 1) for line in lines if ":" in line)
 

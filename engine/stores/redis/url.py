@@ -19,8 +19,8 @@ _SENTINEL_LOGIN = {
 }
 
 
-def _duration(value: str) -> str | None:
-    """A number without a unit is redis-py's wait for a free connection of its pool."""
+def _parse_timeout(value: str) -> str | None:
+    """Returns the timeout in seconds, or None for a bare number, which is redis-py's wait for its pool."""
     if re.fullmatch(r"[\d.]+", value):
         return None
     try:
@@ -33,7 +33,7 @@ class Redis(Dialect):
     schemes = r"((redis|valkey)s?([+-]sentinels?)?|sentinels?)(\+ssl|\+tls)?"
     word_is_password = True
     synonyms = {
-        "timeout": ("socket_timeout", _duration),
+        "timeout": ("socket_timeout", _parse_timeout),
         "database": ("db", whole),
         "username": ("user", str),
         "ssl": ("tls", switch("true", None)),

@@ -19,7 +19,7 @@ class RedisReader(Reader[list[Info]]):
 
     async def read(self, node: Node) -> list[Info]:
         try:
-            own = await _info(node)
+            own = await _read_info(node)
         except ServerError as error:
             if str(error).startswith(("NOAUTH", "WRONGPASS")):
                 why = WRONG_PASSWORD if node.connection.password else WANTS_PASSWORD
@@ -39,7 +39,7 @@ class RedisReader(Reader[list[Info]]):
         return Usage(options, read_from, words)
 
     def volatile(self, answers: Mapping[str, list[Info]]) -> tuple[Volatile, str]:
-        """The drivers check whether the next start has an append-only file too."""
+        """Returns which nodes can lose keys in a restart, and why. The drivers check the next start's settings."""
         servers, name = _servers(answers), self.service.name
         logs = {server.get("aof_enabled") for server in servers}
         if logs == {"0"}:
@@ -50,14 +50,14 @@ class RedisReader(Reader[list[Info]]):
             why = unread
         elif logs != {"1"}:
             why = f"Can't check whether {name} has an append-only file. A node did not tell it in `INFO`."
-        elif any(map(_writes_first_file, servers)):
+        elif any(map(_is_writing_first_aof, servers)):
             why = f"{name} has not finished writing its first append-only file."
         else:
             return Volatile.NONE, ""
         return self.without_files(answers), why
 
     def without_files(self, answers: Mapping[str, list[Info]]) -> Volatile:
-        """An empty replica copies all keys again. With shards, the other primaries count as followers too."""
+        """Returns whose restart loses keys without persistence: the leader's, or with shards any node's."""
         servers = _servers(answers)
         primaries = {server.get("run_id") for server in servers if server.get("role") == "master"}
         modes = set(filter(None, map(_mode, servers)))
@@ -69,8 +69,8 @@ def _servers(answers: Mapping[str, list[Info]]) -> list[Info]:
     return [each for infos in answers.values() for each in infos if _mode(each) != "sentinel"]
 
 
-def _writes_first_file(server: Info) -> bool:
-    """After `CONFIG SET appendonly yes`, the file has the existing keys only once a rewrite has ended."""
+def _is_writing_first_aof(server: Info) -> bool:
+    """Returns whether the primary is still writing its existing keys to a new append-only file."""
     is_rewriting = "1" in (server.get("aof_rewrite_in_progress"), server.get("aof_rewrite_scheduled"))
     return is_rewriting and server.get("role") == "master" and server.get("aof_last_rewrite_time_sec") == "-1"
 
@@ -79,8 +79,8 @@ def _mode(server: Info) -> str:
     return server.get("redis_mode") or server.get("server_mode", "")
 
 
-async def _info(node: Node, address: str = "") -> Info:
-    """Only the mode, for a user who may not call INFO."""
+async def _read_info(node: Node, address: str = "") -> Info:
+    """Returns the fields of the server's INFO, or only its mode if the user may not call INFO."""
     async with redis_client(node, address) as client:
         try:
             return await info(client)
@@ -94,5 +94,5 @@ async def _info(node: Node, address: str = "") -> Info:
 async def _info_of_replica(node: Node, address: str) -> Info:
     with suppress(WireError, ServerError, TimeoutError):
         async with asyncio.timeout(REPLICA_TIMEOUT):
-            return await _info(node, address)
+            return await _read_info(node, address)
     return {}

@@ -37,6 +37,7 @@ class PooledConnection(Connections):
         self._needs_rollback = False
 
     async def to_primary(self) -> Connection:
+        """Returns the kept connection, rolled back after an error, or opens a new one. Raises Failed."""
         if self.current and not self.current.is_open:
             self.close()
         if self.current is None:

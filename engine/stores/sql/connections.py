@@ -42,11 +42,11 @@ class Connection(ABC):
 
     @abstractmethod
     async def ask(self, query: str, *values: Any) -> Rows:
-        """Raises SqlError or ConnectionLost."""
+        """Runs a statement, and returns its rows. Raises SqlError or ConnectionLost."""
 
     @abstractmethod
     async def changed(self, query: str, *values: Any) -> int:
-        """The number of rows changed. Raises SqlError or ConnectionLost."""
+        """Runs a statement, and returns how many rows it changed. Raises SqlError or ConnectionLost."""
 
     @property
     @abstractmethod
@@ -59,11 +59,11 @@ class Connection(ABC):
 
     @abstractmethod
     def cut(self) -> None:
-        """Breaks it: a pending call raises ConnectionLost at once, and the server rolls back."""
+        """Breaks the connection: a pending call raises ConnectionLost at once, and the server rolls back."""
 
     @abstractmethod
     def drop(self) -> None:
-        """Closes it without a goodbye. No call may be pending."""
+        """Closes the connection without telling the server. No call may be pending."""
 
 
 class Replication(ABC, Generic[T]):
@@ -71,14 +71,14 @@ class Replication(ABC, Generic[T]):
 
     @abstractmethod
     async def lineage(self, connection: Connection) -> str:
-        """Differs between servers that are known not to be copies of each other."""
+        """Returns an ID that differs between servers that are known not to be copies of each other."""
 
     async def make_current(self, connection: Connection) -> None:
         """In a group, makes the connection's reads wait for what other members have committed."""
 
     @abstractmethod
     async def position(self, primary: Connection) -> T:
-        """A position after all its commits. Raises Unsupported."""
+        """Returns a replication position that lies after all of the primary's commits. Raises Unsupported."""
 
     @abstractmethod
     async def require(self, replica: Connection, goal: T) -> None:
@@ -97,12 +97,14 @@ class GroupPlace(Place):
         self.share = deque(range(number, len(members), use.clients or len(members)))
 
     def next(self) -> int:
+        """Returns the number of the node for the client's next operation."""
         if self.share and self.placement == "failover":
             self.at = self.share[0]
             self.share.rotate()
         return self.members[super().next()]
 
     def failed(self) -> None:
+        """Notes an error, after which the client no longer alternates between members."""
         self.share.clear()
         super().failed()
 
@@ -127,12 +129,12 @@ class PrimaryFinder:
         self.asking: asyncio.Task[Answers] | None = None
 
     async def find(self, *, certain: bool = False) -> int:
-        """The number of the node. Raises Failed; see `Leadership`."""
+        """Returns the number of the node that is likely, or certainly, the primary. Raises Failed."""
         decide = self.leadership.certain if certain else self.leadership.likely
         return self.number(decide(await self.answers()))
 
     def successor_of(self, primary: int) -> int:
-        """The node that has replaced this primary, as far as is known without waiting; or else the primary."""
+        """Returns the node that is already known to have replaced this primary, or else the primary."""
         name = successor(self.lookout.latest() or {}, self.servers[primary].name)
         return primary if name is None else self.number(name)
 
@@ -143,16 +145,18 @@ class PrimaryFinder:
         return Place(len(self.servers), self.number(name), "pinned")
 
     async def answers(self) -> Answers:
+        """Returns each node's claim to be the primary. Concurrent callers share one round of questions."""
         if self.asking is None or self.asking.done():
             self.asking = asyncio.get_running_loop().create_task(self._ask_all())
         return await asyncio.shield(self.asking)
 
     async def _ask_all(self) -> Answers:
-        answers = await asyncio.gather(*map(_ask, self.servers))
+        answers = await asyncio.gather(*map(_ask_for_claim, self.servers))
         return {server.name: answer for server, answer in zip(self.servers, answers, strict=True)}
 
 
-async def _ask(server: Server) -> Claim | Silence:
+async def _ask_for_claim(server: Server) -> Claim | Silence:
+    """Asks the server on a new connection whether it is the primary. Returns Silence if that fails."""
     connection = None
     try:
         async with asyncio.timeout(FIND_TIMEOUT):
@@ -180,7 +184,7 @@ class Connections(ABC):
     asked = ""  # the name of its node
 
     def begin(self) -> None:  # noqa: B027 - a single connection has nothing to reset
-        """To be called before each operation."""
+        """Resets what was noted about the last operation. It is called before each operation."""
 
     @abstractmethod
     async def to_primary(self) -> Connection:
@@ -242,7 +246,7 @@ class NodeConnections(Connections):
         return await self._connect(self.place.next(), only_reads=True)
 
     async def _connect(self, node: int, *, only_reads: bool = False) -> Connection:
-        """Raises Failed where the node cannot be connected to."""
+        """Returns the connection to the node, and opens it first if needed. Raises Failed."""
         key = self.current_key = (node, only_reads)
         self.asked = self.finder.servers[node].name
         if key not in self.connections:
@@ -275,6 +279,7 @@ class NodeConnections(Connections):
         )
 
     def _move_on(self) -> None:
+        """Moves the client on to another node after a failure, at most once for each operation."""
         if self._has_moved:  # an abandoned operation fails a second time when its connection is cut
             return
         self._has_moved = True
@@ -288,7 +293,7 @@ class NodeConnections(Connections):
         self.connections.clear()
 
 
-async def at_node(
+async def run_at_node(
     finder: PrimaryFinder,
     name: str,
     act: Callable[[Connection], Awaitable[T]],
@@ -296,7 +301,10 @@ async def at_node(
     only_reads: bool = False,
     current: bool = False,
 ) -> T:
-    """Runs `act` with a connection of its own; see `Replication.make_current`. Raises Failed or Unknown."""
+    """Runs `act` on a new connection to the node. Raises Failed or Unknown.
+
+    With `current`, its reads wait for what other members of a group have committed.
+    """
     connections = NodeConnections(finder, finder.place_at(name), last=current)
     connections.primary = finder.number(name)
 

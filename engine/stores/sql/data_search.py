@@ -40,12 +40,12 @@ class Table(ABC):
     types: dict[str, str] = field(default_factory=dict)  # by column
     key: str = ""
 
-    def quoted(self, name: str) -> str:
+    def quote_name(self, name: str) -> str:
         return f"{self.quote}{name.replace(self.quote, 2 * self.quote)}{self.quote}"
 
     @property
     def source(self) -> str:
-        return self.quoted(self.name)
+        return self.quote_name(self.name)
 
     @abstractmethod
     def text(self, column: str) -> str:
@@ -57,9 +57,10 @@ class Table(ABC):
 
     def column_expression(self, column: str) -> str:
         """Returns the expression with which a data check reads the column."""
-        return self.quoted(column)
+        return self.quote_name(column)
 
     def columns(self, *, numbers: bool) -> list[str]:
+        """Returns the columns that can hold a traced value: texts, and with `numbers` also large numbers."""
         return [
             name
             for name, kind in self.types.items()
@@ -67,6 +68,7 @@ class Table(ABC):
         ]
 
     def why_not(self) -> str:
+        """Returns why the table's rows may not last, as in a queue or a cache, or "" if they do."""
         if any(map(_OF_QUEUES.search, self.types)) and re.search(r"(?i)job|task|message|work", self.name):
             return "it seems to be a queue"
         if any(map(_OF_CACHES.search, self.types)) and len(self.types) <= 6:
@@ -77,20 +79,20 @@ class Table(ABC):
 async def search_tables(
     dialect: type[Table], service: Target, traces: Sequence[Trace]
 ) -> AsyncIterator[Place]:
-    """Raises Failure or Refused where the server can't be read at all."""
+    """Yields the tables in which the traces appear. Raises Failure or Refused if the server can't be read."""
 
     async def ask(sql: str, database: str = "") -> list[Any]:
         return await stores.entries(Effect("search", sql=sql, database=database), service, "{prefix}")
 
-    async def look(table: Table, database: str) -> Place | None:
+    async def search_table(table: Table, database: str) -> Place | None:
         columns = table.columns(numbers=any(trace.is_number for trace in traces))
         async with turn:
             with suppress(Failure):  # a table that can't be read is no place for an effect
-                rows = await ask(_matching(table, columns, traces), database) if columns else []
+                rows = await ask(_search_query(table, columns, traces), database) if columns else []
                 found = [cell for row in rows for cell in zip(columns, row, strict=True)]
                 for trace in traces:
                     if column := trace.best_field(found):
-                        return _place(service, database, table, column, trace)
+                        return _describe_place(service, database, table, column, trace)
         return None
 
     turn = asyncio.Semaphore(AT_ONCE)
@@ -103,7 +105,9 @@ async def search_tables(
                 table = tables.setdefault((schema, name), dialect(schema, name))
                 table.types[column] = kind
                 table.key = table.key or (column if is_key else "")
-        looks = [asyncio.create_task(look(table, database)) for table in list(tables.values())[:MAX_TABLES]]
+        looks = [
+            asyncio.create_task(search_table(table, database)) for table in list(tables.values())[:MAX_TABLES]
+        ]
         try:
             for task in looks:
                 if place := await task:
@@ -113,11 +117,11 @@ async def search_tables(
                 task.cancel()
 
 
-def _matching(table: Table, columns: Sequence[str], traces: Sequence[Trace]) -> str:
-    """The values of traces have only letters, digits and `_.:-`, so they can stand in a pattern."""
-    newest = f" order by {table.quoted(table.key)} desc" if table.key else ""
+def _search_query(table: Table, columns: Sequence[str], traces: Sequence[Trace]) -> str:
+    """Returns a query for the newest rows with a traced value. These values need no escaping."""
+    newest = f" order by {table.quote_name(table.key)} desc" if table.key else ""
     limit = MAX_ROWS if "int" in table.types.get(table.key, "") else MAX_UNORDERED
-    names = ", ".join(map(table.quoted, columns))
+    names = ", ".join(map(table.quote_name, columns))
     texts = [table.text(column) for column in columns]
     pattern = "|".join(value.lower() for trace in traces for value in trace.values)
     return (
@@ -126,7 +130,7 @@ def _matching(table: Table, columns: Sequence[str], traces: Sequence[Trace]) -> 
     )
 
 
-def _place(service: Target, database: str, table: Table, column: str, trace: Trace) -> Place:
+def _describe_place(service: Target, database: str, table: Table, column: str, trace: Trace) -> Place:
     sql = f"select {table.column_expression(column)} from {table.source}"
     if not (trace.by or trace.is_number):
         sql += f" where lower({table.text(column)}) like '%{{prefix}}%'"

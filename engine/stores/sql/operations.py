@@ -41,6 +41,7 @@ class Tables:
     all_write: bool = False  # they are in a group whose members all take writes
 
     def sql(self, statement: str) -> str:
+        """Returns the statement with the table's name in place of `{t}`."""
         return statement.replace("{t}", self.name)
 
 
@@ -56,6 +57,7 @@ class Operation:
         self.abandoned = False  # the caller does not wait any more
 
     async def run(self, call: Call) -> Answer:
+        """Runs the call. An error becomes Failed if nothing can have been committed, or else Unknown."""
         try:
             return await OPERATIONS[call.f](self, call)
         except SqlError as error:
@@ -68,7 +70,7 @@ class Operation:
             raise (Unknown if self.committing else Failed)(str(error)) from None
 
     async def _roll_back(self, error: SqlError) -> None:
-        """Keeps the connection if only the transaction lost against another one."""
+        """Rolls back after a conflict with another transaction. Any other error gives up the connection."""
         try:
             if not error.mild or self.connections.current is None:
                 raise error
@@ -76,8 +78,8 @@ class Operation:
         except (SqlError, ConnectionLost):
             self.connections.forget()
 
-    def commits(self) -> None:
-        """To be called before a statement that commits. Raises Failed if the caller is gone."""
+    def start_commit(self) -> None:
+        """Notes that the operation may take effect from now on. Raises Failed if the caller is gone."""
         if self.abandoned:
             raise Failed("no answer in time")
         self.committing = True
@@ -85,20 +87,20 @@ class Operation:
     async def change(self, statement: str, *values: Any) -> Rows:
         """Runs a single statement that changes something, and commits."""
         connection = await self.connections.to_primary()
-        self.commits()
+        self.start_commit()
         return await connection.ask(self.sql(statement), *values)
 
     async def select(self, statement: str, *values: Any) -> Rows:
-        connection = await self._to_read()
+        connection = await self._read_connection()
         return await connection.ask(self.sql(statement), *values)
 
-    async def _to_read(self) -> Connection:
+    async def _read_connection(self) -> Connection:
         return await (self.connections.to_any_node() if self.from_replicas else self.connections.to_primary())
 
     async def transact(self, steps: Callable[[Connection], Awaitable[Any]], *, changes: bool = True) -> Any:
         """Runs `steps` in one transaction, which is rolled back if they raise Failed."""
         dialect = self.tables.dialect
-        connection = await (self.connections.to_primary() if changes else self._to_read())
+        connection = await (self.connections.to_primary() if changes else self._read_connection())
         for statement in dialect.begin_read_only if self.from_replicas and not changes else dialect.begin:
             await connection.ask(statement)
         try:
@@ -107,7 +109,7 @@ class Operation:
             await connection.ask("ROLLBACK")
             raise
         if changes:
-            self.commits()
+            self.start_commit()
         await connection.ask("COMMIT")
         return result
 
@@ -145,7 +147,7 @@ class Operation:
             version = int(rows[0][0]) if rows else None
         else:
             connection = await self.connections.to_primary()
-            self.commits()
+            self.start_commit()
             changed = await connection.changed(self.sql(update), new, call.key, old)
         if not changed:
             raise Failed(MISMATCH)
@@ -238,12 +240,14 @@ class Operation:
 
         async def steps(connection: Connection) -> list[Any]:
             return [
-                [f, key, await self._step(connection, f, key, value, changes)] for f, key, value in call.value
+                [f, key, await self._run_step(connection, f, key, value, changes)]
+                for f, key, value in call.value
             ]
 
         return Answer(await self.transact(steps, changes=changes))
 
-    async def _step(self, connection: Connection, f: str, key: str, value: Any, changes: bool) -> Any:
+    async def _run_step(self, connection: Connection, f: str, key: str, value: Any, changes: bool) -> Any:
+        """Runs one write, append or read of a transaction, and returns the value written or read."""
         if f == "w":
             await connection.ask(self.sql(self.tables.dialect.put), key, str(value))
         elif f == "append":

@@ -6,7 +6,7 @@ from typing import Any
 from engine.clients import Failed, Unknown
 from engine.clients.shared.following import Goals
 from engine.clients.shared.leadership import Answers, Claim
-from engine.stores.sql.connections import Connection, PrimaryFinder, at_node
+from engine.stores.sql.connections import Connection, PrimaryFinder, run_at_node
 from engine.stores.sql.operations import Tables
 
 
@@ -17,11 +17,14 @@ class Replicas:
         self._goals = Goals[Any]()
 
     async def find_outsiders(self, finder: PrimaryFinder, answers: Answers, primary: str) -> None:
-        """To be called before any fault: a replica that loses its source later is still expected to have the data."""
+        """Notes the nodes that have other data, or are just another address of the primary.
+
+        It runs before any fault, since a replica that loses its source later should still have the data.
+        """
 
         async def lineage(name: str) -> str | None:
             try:
-                return await at_node(finder, name, finder.replication.lineage, only_reads=True)
+                return await run_at_node(finder, name, finder.replication.lineage, only_reads=True)
             except (Failed, Unknown):
                 return None
 
@@ -34,7 +37,7 @@ class Replicas:
                 self.outsiders.add(name)
 
     async def require_caught_up(self, finder: PrimaryFinder, node: str, primary: str) -> None:
-        """Raises Behind, Unsupported, Failed or Unknown."""
+        """Raises Behind, Unsupported, Failed or Unknown unless the node has all of the primary's commits."""
 
         async def position(connection: Connection) -> Any:
             await self.await_backlog(connection)
@@ -43,10 +46,10 @@ class Replicas:
         async def require(connection: Connection) -> None:
             await finder.replication.require(connection, goal)
 
-        goal = self._goals.keep(node, primary, await at_node(finder, primary, position, current=True))
-        await at_node(finder, node, require, only_reads=True)
+        goal = self._goals.keep(node, primary, await run_at_node(finder, primary, position, current=True))
+        await run_at_node(finder, node, require, only_reads=True)
         self._goals.reached(node)
 
     async def await_backlog(self, connection: Connection) -> None:
-        """On a connection that was made current, any read waits for the writes of the other members."""
+        """Waits for the other members' writes. On a connection that was made current, any read does so."""
         await connection.ask(self.tables.sql("SELECT 1 FROM {t} LIMIT 1"))

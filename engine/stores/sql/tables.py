@@ -27,8 +27,8 @@ from engine.stores.sql.connections import (
     Replication,
     Server,
     SqlError,
-    at_node,
     close_after,
+    run_at_node,
 )
 from engine.stores.sql.operations import GUARD, Dialect, Operation, Tables
 from engine.stores.sql.replicas import Replicas
@@ -53,7 +53,7 @@ class SqlClient(Client):
 
     @property
     def level(self) -> str:
-        """The isolation level as SQL has it."""
+        """Returns the isolation level as SQL spells it."""
         return self.isolation.replace("-", " ").upper()
 
     @abstractmethod
@@ -64,12 +64,12 @@ class SqlClient(Client):
 
     @abstractmethod
     async def connect(self, node: Node, only_reads: bool) -> Connection:
-        """Raises SqlError or ConnectionLost."""
+        """Opens a connection to the node. Raises SqlError or ConnectionLost."""
 
     @staticmethod
     @abstractmethod
     async def claim(connection: Connection) -> Claim:
-        """Raises SqlError or ConnectionLost."""
+        """Asks the server whether it is the primary. Raises SqlError or ConnectionLost."""
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
         return SqlDataset(target, use, self)
@@ -104,19 +104,21 @@ class SqlDataset(Dataset):
         return SqlSession(self.tables, connections, from_replicas=self.from_replicas(last))
 
     async def serving(self) -> list[str]:
+        """Returns the nodes that the workload uses: the writable ones, or all if it reads from replicas."""
         if self.use.read_from == "replicas":
-            return self._copies()
+            return self._nodes_with_tables()
         return self.group or [self.finder.leadership.likely(await self.finder.answers())]
 
     async def holders(self) -> list[str]:
+        """Finds the primary for the final read, and returns the nodes that should have the tables."""
         self._final_primary = self.finder.leadership.certain(await self.finder.answers())
-        return self._copies()
+        return self._nodes_with_tables()
 
-    def _copies(self) -> list[str]:
+    def _nodes_with_tables(self) -> list[str]:
         return [node.name for node in self.target.nodes if node.name not in self.replicas.outsiders]
 
     async def replica(self, node: str) -> Session:
-        """Asks for the primary only once, since each search waits for the nodes that hang."""
+        """Returns a session at the node once it has caught up. The slow search for the primary runs once."""
         if not self._final_primary:
             await self.holders()
         if node != self._final_primary:
@@ -125,14 +127,14 @@ class SqlDataset(Dataset):
         return SqlSession(self.tables, connections, from_replicas=True)
 
     async def prepare(self) -> None:
-        """Writes nothing while two nodes claim to lead: one may be a replica, which would diverge."""
+        """Creates the tables at the primary. Fails if two nodes claim to lead, since a replica would diverge."""
         answers = await self.finder.answers()
         if len(names := list(claimants(answers))) > 1:
             raise Failed(f"{names[0]} and {names[1]} both say that they are the primary; make one read-only")
         primary = self.finder.leadership.likely(answers)
         claim = claimants(answers)[primary]
         self.tables = replace(self.tables, all_write=claim.all_write)
-        await at_node(self.finder, primary, self._create_tables)
+        await run_at_node(self.finder, primary, self._create_tables)
         if len(answers) == 1:
             return
         self._has_terms = claim.term > 0
@@ -147,7 +149,7 @@ class SqlDataset(Dataset):
             if not isinstance(claim, Claim):
                 raise Failed(f"{name} does not answer: {claim.why_not}")
             if claim.leads:
-                await at_node(self.finder, name, self.replicas.await_backlog, current=True)
+                await run_at_node(self.finder, name, self.replicas.await_backlog, current=True)
                 writable.append(name)
         self.group = writable if len(writable) > 1 else []
 
@@ -158,14 +160,14 @@ class SqlDataset(Dataset):
     async def remove(self) -> None:
         """Drops the tables at every primary, since a deposed one has them too."""
         answers = await self.finder.answers()
-        drops = [at_node(self.finder, name, self._drop_tables) for name in claimants(answers)]
+        drops = [run_at_node(self.finder, name, self._drop_tables) for name in claimants(answers)]
         for error in await asyncio.gather(*drops, return_exceptions=True):
             if error:
                 raise error
         self.finder.leadership.not_deposed(answers)
 
     async def _create_tables(self, connection: Connection) -> None:
-        """Also drops the old tables of load processes that died."""
+        """Drops the expired tables of load processes that died, and creates this run's tables and rows."""
         dialect, sql = self.tables.dialect, self.tables.sql
         for name, comment in await connection.ask(dialect.old_tables):
             if marks.is_expired(str(name), comment):
@@ -198,7 +200,7 @@ class SqlSession(Session):
             raise
 
     async def _run(self, call: Call) -> Answer:
-        """Runs in a task of its own: a canceled operation keeps its connection, which is cut."""
+        """Runs the call in its own task. If it is canceled, its connection is cut and never reused."""
         connections = self.connections
         connections.begin()
         operation = Operation(self.tables, connections, from_replicas=self.from_replicas)

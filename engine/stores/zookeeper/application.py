@@ -58,6 +58,7 @@ class _Writer(_Session):
         return answer
 
     async def connected(self) -> Any:
+        """Returns the kazoo client, and starts a new one if there is none or it has given up."""
         from kazoo.protocol.states import KeeperState
 
         ended = (KeeperState.CLOSED, KeeperState.AUTH_FAILED)  # in these states, kazoo does not reconnect
@@ -94,14 +95,14 @@ class _Writer(_Session):
 
         def connect_and_note(address: tuple[str, int], **options: Any) -> Any:
             if self.connection and self.connection.handler is handler:
-                self.server = self._name_at(address)
+                self.server = self._node_name_at(address)
             return connect(address=address, **options)
 
         handler.create_connection = connect_and_note
         return handler
 
-    def _name_at(self, address: tuple[str, int]) -> str:
-        """kazoo connects to the IP addresses of its hosts. This method runs in kazoo's thread."""
+    def _node_name_at(self, address: tuple[str, int]) -> str:
+        """Returns the name of the node with this IP address and port, or "". It runs in kazoo's thread."""
         for node in self.nodes:
             with suppress(OSError):
                 if any(record[4][:2] == address for record in socket.getaddrinfo(node.host, node.port)):

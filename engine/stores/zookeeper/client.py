@@ -48,7 +48,7 @@ class _Dataset(Dataset):
         return [node.name for node in self.target.nodes]
 
     async def replica(self, node: str) -> "_Session":
-        """A server answers a transaction only after it has applied all earlier ones, and reads from its own tree."""
+        """Returns a session pinned to the node. Its reads follow a transaction, so the node catches up first."""
         return _Session(self, self.pinned_to(node), from_replicas=False, last=True)
 
     async def prepare(self) -> None:
@@ -60,11 +60,11 @@ class _Dataset(Dataset):
 
     async def remove(self) -> None:
         async with self.session(next(self.attempts)) as session:
-            await asyncio.to_thread(_delete, await session.connected(), self.root)
+            await asyncio.to_thread(_delete_tree, await session.connected(), self.root)
 
 
-def _delete(client: Any, root: str) -> None:
-    """Sends the deletions of all children at once. One after another, thousands would outlast the time limit."""
+def _delete_tree(client: Any, root: str) -> None:
+    """Deletes a znode and all its children, in parallel: one by one, thousands would take too long."""
     from kazoo.exceptions import KazooException, NoNodeError, NotEmptyError
 
     try:
@@ -73,7 +73,7 @@ def _delete(client: Any, root: str) -> None:
             try:
                 deletion.get()
             except NotEmptyError:
-                _delete(client, child)
+                _delete_tree(client, child)
             except NoNodeError:
                 continue
         client.delete(root, recursive=True)
@@ -141,7 +141,7 @@ class _Session(SingleConnection[Any], VersionedKeys):
         return bool(connection.connected)
 
     async def ask(self, act: Callable[[Any], Any]) -> Any:
-        """The server's answer to what `act` asks. Raises Failed, Unknown, and those of kazoo's errors that are answers."""
+        """Awaits the request that `act` sends. Raises Failed, Unknown, or a kazoo error that is an answer."""
         from kazoo import exceptions
 
         client = await self.connected()
@@ -234,7 +234,7 @@ class _Session(SingleConnection[Any], VersionedKeys):
             return []
 
     async def do_acquire(self, call: Call) -> Answer:
-        """The lock is an ephemeral node, which ZooKeeper deletes when its session ends."""
+        """Takes the lock by creating an ephemeral node, which ZooKeeper deletes when the session ends."""
         from kazoo.exceptions import NodeExistsError, NoNodeError
 
         def create(client: Any) -> Any:
@@ -250,7 +250,7 @@ class _Session(SingleConnection[Any], VersionedKeys):
         return Answer({"session": True})
 
     async def do_release(self, call: Call) -> Answer:
-        """In any other session, the node would be the lock of another client."""
+        """Deletes the lock's node, but only in the session that took it. Otherwise it may be another's."""
         from kazoo.exceptions import NoNodeError
 
         def delete(client: Any) -> Any:

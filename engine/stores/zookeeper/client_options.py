@@ -3,7 +3,7 @@ from engine.wire import Options
 
 
 def zookeeper_options(node: Node) -> Options:
-    """Parameters for kazoo; the login is one by digest."""
+    """Returns kazoo's parameters for the node's digest login and TLS."""
     connection = node.connection
     user, password = connection.login()
     options: Options = {"auth_data": [("digest", f"{user}:{password}")]} if user else {}

@@ -3,7 +3,7 @@ from engine.kinds.shared.safeguards import current_reads, longer_timeouts
 
 
 def sync_timeout(tick_time: int | None = None, sync_limit: int | None = None) -> Failover:
-    """Followers give up their leader after `sync_limit` ticks of `tick_time` milliseconds, and then elect."""
+    """Returns the expected failover time: `sync_limit` ticks of `tick_time` ms, and then an election."""
     return Failover((tick_time or 2000) * (sync_limit or 5) / 1000 + 5, "ZooKeeper's tickTime and syncLimit")
 
 

@@ -65,7 +65,7 @@ class Zookeeper(System):
     ) -> Server:
         name = self.names[number - 1]
         own = site.door(f"{place.host}:{port}")
-        members = "\n".join(_member(i + 1, i + 1 == number, *pair) for i, pair in enumerate(doors))
+        members = "\n".join(_member_line(i + 1, i + 1 == number, *pair) for i, pair in enumerate(doors))
         folder, file = site.fresh(f"{name}.data"), site.directory / f"{name}.cfg"
         (folder / "myid").write_text(f"{number}\n")
         file.write_text(
@@ -83,12 +83,12 @@ class Zookeeper(System):
         )
 
     def ready(self, cluster: ClusterServers) -> bool:
-        modes = sorted(_mode(node) for node in cluster.nodes)
+        modes = sorted(_read_mode(node) for node in cluster.nodes)
         return modes == ["follower"] * (self.nodes - 1) + ["leader" if self.nodes > 1 else "standalone"]
 
 
-def _member(number: int, itself: bool, peer: Door, election: Door) -> str:
-    """The configuration line for one member of the ensemble.
+def _member_line(number: int, itself: bool, peer: Door, election: Door) -> str:
+    """Returns the configuration line for one member of the ensemble.
 
     Behind links, a server has the address 0.0.0.0 in its own configuration. It tells the others the address on which
     it listens, and they would connect to that directly, but they ignore 0.0.0.0 (QuorumCnxManager).
@@ -100,8 +100,8 @@ def _member(number: int, itself: bool, peer: Door, election: Door) -> str:
     return f"server.{number}={host}:{port}:{port_for_votes}"
 
 
-def _mode(node: Server) -> str:
-    """`leader`, `follower` or `standalone`; "" where it does not serve."""
+def _read_mode(node: Server) -> str:
+    """Returns `leader`, `follower` or `standalone`, or "" if the server does not serve."""
     try:
         with socket.create_connection((node.host, node.port), timeout=1.0) as connection:
             connection.sendall(b"srvr")

@@ -21,6 +21,7 @@ SERVER = re.compile(r"server\.\d+=(\[[^]]+\]|[^:\s]+):[^;\s]+(?:;\S*?(\d+)$)?", 
 
 
 async def read(node: Node) -> Membership:
+    """Asks the server for its role, and reads the ensemble's members from /zookeeper/config."""
     mode = re.search(
         r"\nMode: (leader|follower|observer)", (await _ask(node, b"srvr")).decode(errors="replace")
     )

@@ -14,7 +14,7 @@ from engine.stores.zookeeper.kind import sync_timeout
 from engine.target import Node
 from engine.target.connection import Connection
 from engine.target.followers import Follower, FollowerKind
-from engine.target.management_port import management
+from engine.target.management_port import management_client
 from engine.wire import Lost, WireError
 from engine.wire.once import ask
 
@@ -44,7 +44,7 @@ class Zookeeper(Probe):
         return "ruok" if self.check == "ruok" else "srvr"
 
     def session(self, node: Node) -> Session:
-        return _Session(node, management(node, self.admin, ADMIN), self.check)
+        return _Session(node, management_client(node, self.admin, ADMIN), self.check)
 
 
 @dataclass
@@ -79,19 +79,22 @@ class _Session(ManagedSession):
         return Follower(FollowerKind.OBSERVER, votes=False) if b"\nMode: observer" in status else Follower()
 
     async def failover(self) -> Failover | None:
-        """Reads its file, since the command `conf` is disabled by default."""
+        """Returns the expected failover time from the server's file, since `conf` is disabled by default."""
         from engine.drivers.server_settings import start_settings  # not above: a prober needs no drivers
 
-        tick_time = await asyncio.to_thread(start_settings.number, self.node, "tickTime")
-        return sync_timeout(tick_time, await asyncio.to_thread(start_settings.number, self.node, "syncLimit"))
+        tick_time = await asyncio.to_thread(start_settings.read_number, self.node, "tickTime")
+        return sync_timeout(
+            tick_time, await asyncio.to_thread(start_settings.read_number, self.node, "syncLimit")
+        )
 
     async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
         from engine.drivers.server_settings import start_settings  # not above: a prober needs no drivers
 
         for name in names:
-            yield {name: await asyncio.to_thread(start_settings.number, self.node, name)}
+            yield {name: await asyncio.to_thread(start_settings.read_number, self.node, name)}
 
     async def _command(self, name: str) -> Json:
+        """Runs a command of the admin server, and returns its JSON answer, or {} for an error."""
         answer = await self.management.get(f"/commands/{name}")
         try:
             document = orjson.loads(answer.body)

@@ -3,7 +3,7 @@
 `json_path` and `roles` need packages that bare remote hosts lack, so they are not imported here.
 """
 
-from engine.target.http.sealing import sealed_headers, sealed_request, split_request
+from engine.target.http.sealing import seal_headers, seal_request, split_request
 from engine.target.http.settings import HEADER, REQUESTS, DataRequests, LeaderRequest
 
 __all__ = [
@@ -13,7 +13,7 @@ __all__ = [
     "LeaderRequest",
     "json_path",
     "roles",
-    "sealed_headers",
-    "sealed_request",
+    "seal_headers",
+    "seal_request",
     "split_request",
 ]

@@ -12,7 +12,7 @@ DOTTED = re.compile(r"[\w-]+(\.[\w-]+)*")
 
 
 def parse(body: bytes | str) -> Any:
-    """None if the body is not JSON."""
+    """Parses the body as JSON, or returns None if it is not JSON."""
     with suppress(orjson.JSONDecodeError):
         return orjson.loads(body)
     return None
@@ -25,7 +25,7 @@ def is_valid(path: str) -> bool:
 
 
 def find(data: Any, path: str) -> Any:
-    """None if the path matches nothing, as does a filter without a match."""
+    """Returns the value at a dotted or JMESPath path, or None if the path or its filter matches nothing."""
     found, rest = walk(data, path)
     if found is not None and not rest:
         return found
@@ -52,6 +52,6 @@ def walk(data: Any, path: str) -> tuple[Any, list[str]]:
     return data, []
 
 
-def truth(value: Any) -> bool | None:
-    """Some services write true and false as texts or numbers. None for any other value."""
+def parse_boolean(value: Any) -> bool | None:
+    """Reads true or false, also when written as a text or as 1 and 0. Returns None for any other value."""
     return {"true": True, "1": True, "false": False, "0": False}.get(str(value).lower())

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from engine.parameters import build
 from engine.secrets import revealed_path
-from engine.target import Node, identity
+from engine.target import Node, normalize_address
 from engine.target.clients import http_pool
 from engine.target.http import LeaderRequest, json_path, split_request
 from engine.wire import Lost
@@ -43,10 +43,10 @@ class RoleReader:
         self._pool = http_pool(node, connections=4)
 
     async def read(self) -> Role:
-        """Raises WireError if the node does not respond, or if the settings don't fit its response."""
+        """Asks the node for its role. Raises WireError without a response, or if the settings don't fit it."""
         response = await self._pool.browse(self._request, is_calm=not self._pool.has_kept)
         try:
-            return self._role(response)
+            return self._parse_role(response)
         except Lost:
             if response.status < 300:
                 raise
@@ -56,65 +56,65 @@ class RoleReader:
     async def aclose(self) -> None:
         await self._pool.close()
 
-    def _role(self, response: Response) -> Role:
+    def _parse_role(self, response: Response) -> Role:
         settings, me = self._settings, self._node.name
         data = json_path.parse(response.text)
         if data is None:
             data = response.text.strip()  # the path @ matches plain text
         if settings.own_id:
-            me = _as_id(self._required(data, settings.own_id))
+            me = _normalize_node_id(self._find_or_raise(data, settings.own_id))
         if settings.id:
             leader = self._named_leader(data)
-        elif self._claims_role(response.status, data):
+        elif self._claims_to_lead(response.status, data):
             leader = me
         else:
             leader = None
         follows = leader is None and not settings.id
-        return Role(me, leader, self._term(data, is_leader=leader == me), follows)
+        return Role(me, leader, self._read_term(data, is_leader=leader == me), follows)
 
-    def _claims_role(self, status: int, data: Any) -> bool:
+    def _claims_to_lead(self, status: int, data: Any) -> bool:
         if self._settings.status:
             if status in (401, 403):
                 raise Lost("the login is refused")
             return status == self._settings.status
         condition = self._settings.when
         if compared := _COMPARED_PATH.fullmatch(condition):
-            self._required(data, compared[1])  # JMESPath would compare null, which hides a wrong path
-        claims = json_path.truth(self._required(data, condition))
+            self._find_or_raise(data, compared[1])  # JMESPath would compare null, which hides a wrong path
+        claims = json_path.parse_boolean(self._find_or_raise(data, condition))
         if claims is None:
             raise Lost(f"{condition} is neither true nor false. Compare it, as in {condition} == 'leader'")
         return claims
 
     def _named_leader(self, data: Any) -> str | None:
-        """During an election, the field may be empty, null or left out."""
+        """Returns the leader that the response names, or None during an election, when the field may be empty."""
         path, node = self._settings.id, self._node
         found = json_path.find(data, path)
         if found is None:
             if json_path.walk(data, path)[1] and not self._has_named_leader:
-                raise self._no_match(data, path)
+                raise self._no_match_error(data, path)
             return None
         self._has_named_leader = True
-        leader = _as_id(found)
+        leader = _normalize_node_id(found)
         own = (node.address, node.upstream, *node.aliases)
-        if leader and not self._settings.own_id and leader in map(identity, own):
+        if leader and not self._settings.own_id and leader in map(normalize_address, own):
             return node.name
         return leader or None
 
-    def _term(self, data: Any, *, is_leader: bool) -> int | None:
-        """A follower may leave it out."""
+    def _read_term(self, data: Any, *, is_leader: bool) -> int | None:
+        """Returns the election term, which only a follower may leave out."""
         if not (path := self._settings.term):
             return None
-        term = str(self._required(data, path) if is_leader else json_path.find(data, path))
+        term = str(self._find_or_raise(data, path) if is_leader else json_path.find(data, path))
         if is_leader and not term.isdecimal():
             raise Lost(f"the term {path} is not a whole number")
         return int(term) if term.isdecimal() else None
 
-    def _required(self, data: Any, path: str) -> Any:
+    def _find_or_raise(self, data: Any, path: str) -> Any:
         if (found := json_path.find(data, path)) is None:
-            raise self._no_match(data, path)
+            raise self._no_match_error(data, path)
         return found
 
-    def _no_match(self, data: Any, path: str) -> Lost:
+    def _no_match_error(self, data: Any, path: str) -> Lost:
         problem = f"{path} matches nothing"
         if not isinstance(data, dict | list):
             return Lost(f"{problem}, as the response is not a JSON object. The path @ is the whole response")
@@ -125,6 +125,6 @@ class RoleReader:
         return Lost(f"{problem}. In place of {rest[0]}, the response has {excerpt(closest, {})}")
 
 
-def _as_id(value: object) -> str:
-    """A URL counts as its host and port."""
-    return identity(re.sub(r"^https?://([^/]*).*", r"\1", str(value)))
+def _normalize_node_id(value: object) -> str:
+    """Returns a node's ID in a form that can be compared. A URL counts as its host and port."""
+    return normalize_address(re.sub(r"^https?://([^/]*).*", r"\1", str(value)))

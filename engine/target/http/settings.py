@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from engine.formats.json_object import Json
 from engine.parameters import BadParameter, param
-from engine.target.http.sealing import sealed_body, sealed_headers, sealed_request, split_request
+from engine.target.http.sealing import seal_body, seal_headers, seal_request, split_request
 
 HEADER = "header:"  # begins a `version` that is read from a response header
 REQUESTS = {  # the parameters that are requests, and the placeholders of which each needs one
@@ -48,7 +48,7 @@ class LeaderRequest:
         method, path, _ = split_request(request)
         if method not in ("GET", "POST") or not re.fullmatch(r"/\S*", path):
             raise BadParameter("request", "Write GET or POST and a path, as in GET /status.")
-        object.__setattr__(self, "request", sealed_request(request))
+        object.__setattr__(self, "request", seal_request(request))
         if sum(map(bool, (self.when, self.status, self.id))) != 1:
             raise BadParameter(
                 "when", "Set exactly one of `when`, `status` and `id` to recognize the leader."
@@ -57,7 +57,7 @@ class LeaderRequest:
             raise BadParameter(
                 "own_id", "`own_id` works only together with `id`. Set `id`, or remove `own_id`."
             )
-        _check_paths(self, "when", "id", "own_id", "term")
+        _check_json_paths(self, "when", "id", "own_id", "term")
 
 
 @dataclass(frozen=True)
@@ -118,12 +118,12 @@ class DataRequests:
     local_list: str = param("", help="A list request that the node answers from its own copy of the data.")
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "headers", sealed_headers(self.headers))
-        object.__setattr__(self, "body", sealed_body(self.body))
+        object.__setattr__(self, "headers", seal_headers(self.headers))
+        object.__setattr__(self, "body", seal_body(self.body))
         for name in REQUESTS:
             if request := getattr(self, name):
                 self._check_request(name)
-                object.__setattr__(self, name, sealed_request(request))
+                object.__setattr__(self, name, seal_request(request))
         if self.cas_header and not re.fullmatch(r"[\w-]+: *[ -~]+", self.cas_header, re.ASCII):
             raise BadParameter("cas_header", "Write a name and a value, as in If-Match: {version}.")
         if self.cas and not self.uses("cas", "version", "old"):
@@ -138,17 +138,17 @@ class DataRequests:
                 "list",
                 "This field is required when `add` is set. Enter the request that lists all added items.",
             )
-        _check_paths(self, "acknowledged", "swapped", "items")
+        _check_json_paths(self, "acknowledged", "swapped", "items")
 
     def parts(self, name: str) -> tuple[str, str, str]:
-        """The method, and the templates of path and body, of one of REQUESTS."""
+        """Returns the method and the templates of path and body of the request `name`, one of REQUESTS."""
         method, path, body = split_request(getattr(self, name))
         if not body and name in ("write", "cas", "add"):
             body = self.body
         return method, path, body
 
     def uses(self, name: str, *placeholders: str) -> bool:
-        """Whether the request has one of the placeholders."""
+        """Returns whether the request `name` has one of the placeholders."""
         template = "".join(self.parts(name)) + (self.cas_header if name == "cas" else "")
         return not set(re.findall(r"\{(\w+)(?:\|base64)?\}", template)).isdisjoint(placeholders)
 
@@ -161,7 +161,7 @@ class DataRequests:
             raise BadParameter(name, f"{name} must name the {placeholder}, as in {method} /kv/{placeholder}")
 
 
-def _check_paths(settings: object, *names: str) -> None:
+def _check_json_paths(settings: object, *names: str) -> None:
     try:
         from engine.target.http.json_path import is_valid
     except ImportError:  # a bare remote host gets settings that were checked before

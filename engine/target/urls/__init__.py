@@ -4,8 +4,14 @@
 asks the kind. An error from here never quotes a part of the text that may belong to a password.
 """
 
-from engine.target.urls.arguments import is_argument, is_reference, of_argument
-from engine.target.urls.hiding import PLACEHOLDER, filled, masked, sealed, with_placeholders
+from engine.target.urls.arguments import is_argument, is_reference, resolve_argument
+from engine.target.urls.hiding import (
+    PLACEHOLDER,
+    fill_placeholders,
+    mask_secrets,
+    seal_secrets,
+    with_placeholders,
+)
 from engine.target.urls.options import checked_options
 from engine.target.urls.reading import MAX_HOSTS, SCHEMES, Url, cluster_of, is_store, kind_of, read
 from engine.target.urls.syntax import has_login, is_address, is_url, name_user
@@ -17,7 +23,7 @@ __all__ = [
     "Url",
     "checked_options",
     "cluster_of",
-    "filled",
+    "fill_placeholders",
     "has_login",
     "is_address",
     "is_argument",
@@ -25,10 +31,10 @@ __all__ = [
     "is_store",
     "is_url",
     "kind_of",
-    "masked",
+    "mask_secrets",
     "name_user",
-    "of_argument",
     "read",
-    "sealed",
+    "resolve_argument",
+    "seal_secrets",
     "with_placeholders",
 ]

@@ -27,25 +27,25 @@ class Url:
 
 
 def is_store(kind: str) -> bool:
-    """Whether the kind is a database or broker."""
-    return "" in kinds.of(kind).membership
+    """Returns whether the kind is a database or broker."""
+    return "" in kinds.facts_of(kind).membership
 
 
 def kind_of(text: str) -> str:
     """Returns the kind of service that the URL is for, or "" if the text can't be read."""
     try:
-        return SCHEMES[_plain(syntax.split(text)).scheme][0]
+        return SCHEMES[_apply_dialect(syntax.split(text)).scheme][0]
     except ValueError:
         return ""
 
 
 def cluster_of(text: str) -> str:
     """Returns the same text for URLs that differ only in their login, database or options. Raises ValueError."""
-    parts = _plain(syntax.split(text))
+    parts = _apply_dialect(syntax.split(text))
     return f"{parts.scheme} {','.join(parts.hosts)} {parts.cluster}".rstrip()
 
 
-def _plain(written: Parts) -> Parts:
+def _apply_dialect(written: Parts) -> Parts:
     parts = find_dialect(written.scheme).plain(written)
     if parts.scheme not in SCHEMES:
         raise ValueError(f"{parts.scheme}:// is not known; use one of {', '.join(SCHEMES)}")
@@ -53,21 +53,21 @@ def _plain(written: Parts) -> Parts:
 
 
 def read(text: str, *, for_search: bool = False) -> Url:
-    """Reads a URL. Only `for_search` does it look names up, as those of mongodb+srv://. Raises ValueError."""
+    """Parses a URL. It looks names up, as those of mongodb+srv://, only if `for_search`. Raises ValueError."""
     written = syntax.split(text)
-    dialect, parts = find_dialect(written.scheme), _plain(written)
+    dialect, parts = find_dialect(written.scheme), _apply_dialect(written)
     kind, port, _ = SCHEMES[parts.scheme]
     if for_search:
         parts = dialect.for_search(parts)
-    addresses = _addresses(parts.hosts, parts.usual_port or port, written.scheme)
-    own, ignored = _read_by_kind(kinds.of(kind), dialect, parts)
+    addresses = _add_default_ports(parts.hosts, parts.usual_port or port, written.scheme)
+    own, ignored = _read_by_kind(kinds.facts_of(kind), dialect, parts)
     has_tls = SCHEMES[parts.scheme][2] or bool(re.search(r"[+:](ssl|tls)$", written.scheme))
     given = {"tls": has_tls, "user": parts.user, "password": parts.password, **parts.fields}
     connection = {name: value for name, value in given.items() if value} | own
     return Url(kind, addresses, connection, ignored, parts.names_sentinels, parts.sentinel_login)
 
 
-def _addresses(hosts: tuple[str, ...], usual_port: int, scheme: str) -> list[str]:
+def _add_default_ports(hosts: tuple[str, ...], usual_port: int, scheme: str) -> list[str]:
     if len(hosts) > MAX_HOSTS:
         raise ValueError(f"The URL has more than {MAX_HOSTS} hosts. List the nodes one by one.")
     addresses = [syntax.with_port(host.lower(), usual_port) for host in hosts]
@@ -80,7 +80,7 @@ def _addresses(hosts: tuple[str, ...], usual_port: int, scheme: str) -> list[str
 
 def _read_by_kind(facts: kinds.Kind, dialect: Dialect, parts: Parts) -> tuple[Json, tuple[str, ...]]:
     """Returns the parameters of `Connection`, and the names of the other options. Never drops a demand for TLS."""
-    known, without_equal = options.translated(facts, dialect.synonyms, parts.options)
+    known, without_equal = options.translate_options(facts, dialect.synonyms, parts.options)
     query = parts.query.partition("#")[0] if parts.scheme in syntax.WEB else urlencode(known)
     own, rest = facts.read_url(kinds.Url(parts.scheme, parts.path, query))
     own["url_options"] = options.checked_options(

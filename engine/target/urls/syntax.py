@@ -26,27 +26,27 @@ _TLS_SWITCH = r"(?i:(?:use|require)?_?(?:ssl|tls)|secure)"  # may lack a value
 _MAY_HAVE_AT = re.compile(r"user|password|name|options", re.IGNORECASE)  # names of options
 
 
-def unwrapped(text: str) -> tuple[str, str]:
+def split_assignment(text: str) -> tuple[str, str]:
     """Returns the name in a setting such as `export DATABASE_URL="…"`, if any, and the value without its quotes."""
     text = text.strip()
-    setting = _ASSIGNMENT.fullmatch(text) or _ASSIGNMENT.fullmatch(_unquoted(text))
-    if setting and _URL.match(value := _unquoted(setting[2])):
+    setting = _ASSIGNMENT.fullmatch(text) or _ASSIGNMENT.fullmatch(_strip_quotes(text))
+    if setting and _URL.match(value := _strip_quotes(setting[2])):
         return setting[1], value
-    return "", _unquoted(text)
+    return "", _strip_quotes(text)
 
 
-def _unquoted(text: str) -> str:
+def _strip_quotes(text: str) -> str:
     quoted = _QUOTED.fullmatch(text)
     return quoted[1].strip() if quoted else text
 
 
 def is_url(text: str) -> bool:
-    """Whether the text is meant as a URL or connection string, even if it is malformed."""
-    return "\n" not in text.strip() and bool(_URL.match(unwrapped(text[:MAX_LENGTH])[1]))
+    """Returns whether the text is meant as a URL or connection string, even if it is malformed."""
+    return "\n" not in text.strip() and bool(_URL.match(split_assignment(text[:MAX_LENGTH])[1]))
 
 
 def has_login(text: str) -> bool:
-    """Whether the text is a URL with a user or a password."""
+    """Returns whether the text is a URL with a user or a password."""
     try:
         parts = split(text)
     except ValueError:
@@ -55,7 +55,7 @@ def has_login(text: str) -> bool:
 
 
 def is_address(text: str) -> bool:
-    """Whether the text is `host:port`."""
+    """Returns whether the text is `host:port`."""
     address = re.fullmatch(rf"{_NAME}:(\d{{1,5}})", text)
     return bool(address and 0 < int(address[1]) < 65536)
 
@@ -64,19 +64,19 @@ def split(text: str) -> Parts:
     """Returns the parts of the text. A list of URLs becomes one URL with all hosts. Raises ValueError."""
     if len(text) > MAX_LENGTH:
         raise ValueError(f"The URL has more than {MAX_LENGTH:,} characters. Remove some hosts or options.")
-    text = unwrapped(text)[1]
+    text = split_assignment(text)[1]
     if not (scheme := re.match(_SCHEME, text, re.IGNORECASE)):
-        return _of_libpq(text)
+        return _parse_libpq_pairs(text)
     if scheme[0][:-3].lower() in WEB and "?" in text:  # its query may contain URLs
-        return _of_url(text)
+        return _parse_url(text)
     text = re.sub(r"\s+#[^@]*$", "", text).rstrip(";")  # a comment, or the end of a list
-    first, *others = map(_of_url, re.split(rf"[;,\s]+(?={_SCHEME})", text))
+    first, *others = map(_parse_url, re.split(rf"[;,\s]+(?={_SCHEME})", text))
     for other in others:
-        first = _merged(first, other)
+        first = _merge_urls(first, other)
     return first
 
 
-def _merged(first: Parts, other: Parts) -> Parts:
+def _merge_urls(first: Parts, other: Parts) -> Parts:
     for name in ("scheme", "user", "password", "path"):
         values = {getattr(first, name).rstrip("/"), getattr(other, name).rstrip("/")} - {""}
         if len(values) > 1:
@@ -87,7 +87,7 @@ def _merged(first: Parts, other: Parts) -> Parts:
     return replace(first, hosts=first.hosts + other.hosts, options=other.options | first.options)
 
 
-def _of_libpq(text: str) -> Parts:
+def _parse_libpq_pairs(text: str) -> Parts:
     if _PAIR.sub("", text) or not re.search(rf"(?:^|\s){_LIBPQ_KEY}", text):
         raise ValueError(
             "Can't read this connection string. Enter a URL such as postgresql://USER:PASSWORD@HOST:5432/DATABASE, "
@@ -97,14 +97,14 @@ def _of_libpq(text: str) -> Parts:
     return Parts(next(one.scheme_of_pairs for one in load_dialects() if one.scheme_of_pairs), options=pairs)
 
 
-def _of_url(url: str) -> Parts:
-    """Any @ may end the login, since a password may contain @, /, ? and #. The first one that fits does."""
+def _parse_url(url: str) -> Parts:
+    """Splits one URL. A password may contain @, /, ? and #, so the first @ that fits ends the login."""
     scheme, _, rest = url.partition("://")
     scheme = scheme.lower()
     if scheme.startswith("jdbc:"):
         rest = _JDBC_HOST.sub(lambda host: ":".join([host[1], *re.findall(r"port=(\d+)", host[0])]), rest)
     ends = [-1, *(at.start() for at in re.finditer("@", rest))]
-    readings = [parts for end in ends if (parts := _reading(scheme, rest[: max(end, 0)], rest[end + 1 :]))]
+    readings = [parts for end in ends if (parts := _try_split(scheme, rest[: max(end, 0)], rest[end + 1 :]))]
     if not readings:
         return Parts(scheme)
     with_at = [name for name, value in readings[0].options.items() if "@" in value]
@@ -121,8 +121,8 @@ def _of_url(url: str) -> Parts:
     return readings[0]
 
 
-def _reading(scheme: str, login: str, rest: str) -> Parts | None:
-    """Returns the parts if the login ends here; None if the rest is then not a plausible URL."""
+def _try_split(scheme: str, login: str, rest: str) -> Parts | None:
+    """Returns the parts of a URL with this login, or None if `rest` is then no plausible end of a URL."""
     user, colon, password = login.partition(":")
     if not (after := _AFTER_LOGIN.fullmatch(rest)) or re.search("[/?#]", user):
         return None
@@ -130,17 +130,19 @@ def _reading(scheme: str, login: str, rest: str) -> Parts | None:
     dialect = find_dialect(scheme)
     if dialect.is_java_uri and "#" in query:
         query, _, fragment = query.rpartition("#")
-    options = _options(query, dialect)
+    options = _parse_query(query, dialect)
     if scheme not in WEB and ("@" in fragment + "".join(options) or re.search("@.*[:/]", path)):
         return None
     if not colon and (dialect.is_java_uri or (dialect.word_is_password and "password" not in options)):
         user, password = "", user
     listed = tuple(re.findall(_HOST, hosts))
-    return Parts(scheme, listed, _decoded(user), _decoded(password), path, options, fragment, query)
+    return Parts(
+        scheme, listed, _percent_decode(user), _percent_decode(password), path, options, fragment, query
+    )
 
 
-def _options(query: str, dialect: Dialect) -> dict[str, str]:
-    """Joins repeated hosts with commas. In a password, a + stays, and so does an & that no `name=` follows."""
+def _parse_query(query: str, dialect: Dialect) -> dict[str, str]:
+    """Parses a query, and joins repeated hosts with commas. A password keeps +, and & without `name=` after it."""
     options: dict[str, str] = {}
     separator = "[&;]" if dialect.has_semicolons else "&"
     for item in re.split(
@@ -148,12 +150,12 @@ def _options(query: str, dialect: Dialect) -> dict[str, str]:
     ):
         name, _, value = (f"{item}=true" if re.fullmatch(_TLS_SWITCH, item) else item).partition("=")
         decode = unquote if re.fullmatch(dialect.keeps_plus, name) else unquote_plus
-        value = _decoded(value) if secrets.is_secret_field(name) else decode(value.partition("&")[0])
+        value = _percent_decode(value) if secrets.is_secret_field(name) else decode(value.partition("&")[0])
         options[name] = f"{options[name]},{value}" if name in options and name == "host" else value
     return {name: value for name, value in options.items() if value or "@" in name}
 
 
-def _decoded(text: str) -> str:
+def _percent_decode(text: str) -> str:
     try:
         return unquote(text, errors="strict")
     except UnicodeDecodeError:  # the % is part of the password

@@ -39,11 +39,11 @@ def read_options(options: Mapping[str, str], way: str) -> tuple[Json, list[str]]
     ignored = []
     is_pem = options.get("ssl.truststore.type", "").upper() == "PEM"
     for name, value in options.items():
-        if _TRUST_STORE.fullmatch(_plain(name)) and (is_pem or value.endswith((".pem", ".crt"))):
+        if _TRUST_STORE.fullmatch(_normalize(name)) and (is_pem or value.endswith((".pem", ".crt"))):
             fields |= {"tls": True, "ca": value}
-        elif applied := _apply(_plain(name), value):
+        elif applied := _option_to_parameters(_normalize(name), value):
             fields |= applied
-        elif _ABOUT_TLS.search(_plain(name)) and not _is_off(_plain(name), value):
+        elif _ABOUT_TLS.search(_normalize(name)) and not _is_off(_normalize(name), value):
             raise ValueError(
                 f"{name} is not read from this URL. Remove it, and write {way}. "
                 "To trust a private CA, add ca=PATH with its certificate as a PEM file."
@@ -53,10 +53,11 @@ def read_options(options: Mapping[str, str], way: str) -> tuple[Json, list[str]]
     return fields, ignored
 
 
-def _apply(name: str, value: str) -> Json:
+def _option_to_parameters(name: str, value: str) -> Json:
+    """Returns the `Connection` parameters that one TLS option sets, or {} if it is not known."""
     switch = YES_NO.get(value.lower())
     if _VERIFY.fullmatch(name):
-        mode = switch or _plain(value)
+        mode = switch or _normalize(value)
         return next((fields for modes, fields in _VERIFY_MODES.items() if re.fullmatch(modes, mode)), {})
     if name == "ssltruststoretype" and value.upper() == "PEM":
         return {"tls": True}
@@ -66,7 +67,7 @@ def _apply(name: str, value: str) -> Json:
         return {"verify_name": False} if _NO_DEMAND.fullmatch(value.lower()) else {"verify": True}
     if (_SWITCH.fullmatch(name) and switch == "true") or (_OFF_SWITCH.fullmatch(name) and switch == "false"):
         return {"tls": True}
-    if _PROTOCOL.fullmatch(name) and _SECURE_PROTOCOL.fullmatch(_plain(value)):
+    if _PROTOCOL.fullmatch(name) and _SECURE_PROTOCOL.fullmatch(_normalize(value)):
         return {"tls": True}
     field = next((field for field, pattern in _FIELDS.items() if pattern.fullmatch(name)), "")
     return {"tls": True, field: value} if field else {}
@@ -78,5 +79,5 @@ def _is_off(name: str, value: str) -> bool:
     )
 
 
-def _plain(text: str) -> str:
+def _normalize(text: str) -> str:
     return re.sub(r"[._-]", "", text.lower())

@@ -12,6 +12,8 @@ YES_NO = dict.fromkeys(("true", "yes", "on", "1"), "true") | dict.fromkeys(
 
 
 def one_of(values: Mapping[str, str | None]) -> Convert:
+    """Returns a converter that translates the keys of `values` in any case, and refuses all else."""
+
     def convert(value: str) -> str | None:
         for known, translated in values.items():
             if known.lower() == value.lower():
@@ -22,6 +24,8 @@ def one_of(values: Mapping[str, str | None]) -> Convert:
 
 
 def switch(on: str | None = "true", off: str | None = "false") -> Convert:
+    """Returns a converter that turns yes or no, in any usual spelling, into `on` or `off`."""
+
     def convert(value: str) -> str | None:
         if value.lower() not in YES_NO:
             raise ValueError("true or false")
@@ -30,7 +34,9 @@ def switch(on: str | None = "true", off: str | None = "false") -> Convert:
     return convert
 
 
-def matching(pattern: str, wanted: str) -> Convert:
+def pattern_checker(pattern: str, wanted: str) -> Convert:
+    """Returns a converter that keeps a value which matches the pattern, and else raises ValueError(wanted)."""
+
     def convert(value: str) -> str:
         if not re.fullmatch(pattern, value, re.ASCII):
             raise ValueError(wanted)
@@ -39,9 +45,9 @@ def matching(pattern: str, wanted: str) -> Convert:
     return convert
 
 
-def same(*values: str) -> dict[str, str]:
+def identity_mapping(*values: str) -> dict[str, str]:
     return {value: value for value in values}
 
 
-whole = matching(r"\d{1,10}", "a whole number")
-seconds = matching(r"\d{1,8}(\.\d+)?", "a number of seconds")
+whole = pattern_checker(r"\d{1,10}", "a whole number")
+seconds = pattern_checker(r"\d{1,8}(\.\d+)?", "a number of seconds")

@@ -16,7 +16,7 @@ from engine import credentials
 from engine import state as files
 from engine.drivers import control, selector_of
 from engine.errors import EngineError
-from engine.faults import others
+from engine.faults import other_nodes
 from engine.formats.json_object import Json
 from engine.parameters import dump
 from engine.records.causes import Cause
@@ -31,8 +31,8 @@ BOOT_TOLERANCE = 30.0  # seconds by which the boot time moves when the clock is 
 
 
 def remember(state: Path, service: Target) -> None:
-    """Captures the nodes that run. Of the others, it keeps what was captured earlier."""
-    nodes = _read(state, service)
+    """Stores how to start each running node of the service again. For the others, it keeps what was stored earlier."""
+    nodes = _read_remembered(state, service)
     for node in service.nodes:
         with suppress(EngineError, OSError, psutil.Error):
             own = control(node)
@@ -40,33 +40,35 @@ def remember(state: Path, service: Target) -> None:
                 assert isinstance(own, Restart)
                 captured = own.capture(node)
                 nodes.pop(node.name, None)  # a leader that must not be started again is refused next
-                captured |= own.capture_followers(node, others(service, [node.name]), captured)
+                captured |= own.capture_followers(node, other_nodes(service, [node.name]), captured)
                 nodes[node.name] = {"node": node.to_dict(), "captured": captured}
     with suppress(OSError):  # the run notices a full disk by itself
         if nodes:
             sealed = credentials.seal_data(state, {"booted": psutil.boot_time(), "nodes": nodes})
-            files.write_quickly(_file(state, service), json.dumps(sealed))
+            files.write_quickly(_file_of_service(state, service), json.dumps(sealed))
         else:
             forget(state, service)
 
 
 def forget(state: Path, service: Target) -> None:
-    files.remove(_file(state, service))
+    files.remove(_file_of_service(state, service))
 
 
 def with_known_nodes(state: Path, service: Target) -> Target:
-    """A selector no longer finds a process that has exited, unless it knows the node."""
+    """Returns the service with its remembered nodes if it has none: a selector can't find a process that has exited."""
     if service.nodes:
         return service
-    return replace(service, nodes=tuple(read_node(known["node"]) for known in _read(state, service).values()))
+    return replace(
+        service, nodes=tuple(read_node(known["node"]) for known in _read_remembered(state, service).values())
+    )
 
 
 def exited(state: Path, service: Target) -> list[tuple[Node, Captured]]:
-    """The remembered nodes that don't run, except those that a fault keeps down. Raises EngineError.
+    """Returns the remembered nodes that don't run, except those that a fault keeps down. Raises EngineError.
 
     A leader comes last, since it starts only when its followers answer.
     """
-    known = _read(state, service)
+    known = _read_remembered(state, service)
     down = [
         (node, known[node.name]["captured"])
         for node in service.nodes
@@ -79,7 +81,7 @@ def exited(state: Path, service: Target) -> list[tuple[Node, Captured]]:
 
 
 def is_down(node: Node) -> bool:
-    """Whether its driver finds no process. A paused node is not down. Raises EngineError."""
+    """Returns whether the node's driver finds no process. A paused node is not down. Raises EngineError."""
     own = control(node)
     return own is not None and own.why_not_running(node).startswith(Cause.NOT_RUNNING)
 
@@ -109,17 +111,17 @@ def _has_fault(state: Path, node: Node) -> bool:
     return any(record.node.get("driver") == node.to_dict().get("driver") for record in records(state))
 
 
-def _read(state: Path, service: Target) -> Json:
-    """By the name of the node. Nothing after a reboot, when the captured pids mean other processes."""
+def _read_remembered(state: Path, service: Target) -> Json:
+    """Returns what is stored for each node, by name. After a reboot that is nothing, since the pids mean other processes."""
     with suppress(OSError, ValueError, KeyError):
-        known = credentials.reveal_data(state, files.read(_file(state, service)) or {})
+        known = credentials.reveal_data(state, files.read(_file_of_service(state, service)) or {})
         if abs(known["booted"] - psutil.boot_time()) < BOOT_TOLERANCE:
             return dict(known["nodes"])
     return {}
 
 
-def _file(state: Path, service: Target) -> Path:
-    """Two files may each describe another service of the same name."""
+def _file_of_service(state: Path, service: Target) -> Path:
+    """Returns the file for the service's nodes. Its name depends on the drivers too, since two services may share a name."""
     selector = selector_of(service)
     ways = dump(selector) if selector else [node.to_dict().get("driver") for node in service.nodes]
     key = json.dumps([service.name, ways], sort_keys=True)

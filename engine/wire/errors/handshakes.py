@@ -27,7 +27,7 @@ async def wait_for_room(address: Address) -> None:
 async def complete(
     address: Address, handshake: Awaitable[T], transport: Callable[[], asyncio.BaseTransport | None]
 ) -> T:
-    """The result of the handshake. If the caller is canceled, it goes on, and its connection is closed afterwards.
+    """Awaits the handshake. If the caller is canceled, the handshake goes on, and its connection is closed afterwards.
 
     `transport` returns None while there is no connection.
     """
@@ -35,16 +35,17 @@ async def complete(
     try:
         await asyncio.wait([running])
     except asyncio.CancelledError:
-        task = asyncio.create_task(_linger(running, transport))
+        task = asyncio.create_task(_finish_abandoned(running, transport))
         _abandoned[task] = address
         task.add_done_callback(_abandoned.pop)
         raise
     return running.result()
 
 
-async def _linger(
+async def _finish_abandoned(
     running: "asyncio.Future[T]", transport: Callable[[], asyncio.BaseTransport | None]
 ) -> None:
+    """Gives an abandoned handshake up to LINGER seconds to finish, and then closes its connection."""
     try:
         if (connected := transport()) and not connected.is_closing():
             # Closing now resets it. A server does not count a connection that was reset before it accepted it.

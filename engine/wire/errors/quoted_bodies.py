@@ -14,34 +14,36 @@ _VALUE = re.compile(r" is .* in the answer, neither true nor false")
 
 
 def wrong_status(status: int, quote: str, expected: str = "") -> str:
-    return _quoting(f"status {status}, not {expected}" if expected else f"status {status}", quote)
+    return _append_quote(f"status {status}, not {expected}" if expected else f"status {status}", quote)
 
 
 def page_error(quote: str) -> str:
-    return _quoting("the page shows an error", quote)
+    return _append_quote("the page shows an error", quote)
 
 
 def unchecked(condition: str, quote: str) -> str:
-    return _quoting(f"{condition} cannot be checked in the answer", quote)
+    """Words the error for a JSON condition that could not be evaluated."""
+    return _append_quote(f"{condition} cannot be checked in the answer", quote)
 
 
 def undecided(condition: str, value: str) -> str:
+    """Words the error for a JSON condition whose result is no boolean."""
     if not value:
         return f"{condition} is neither true nor false in the answer"
     return f"{condition} is {value} in the answer, neither true nor false"
 
 
 def with_message(error: str, quote: str) -> str:
-    """For an answer whose status is good."""
+    """Appends the server's message to the error of a response whose status is good."""
     return f"{error}. The answer says: {quote}"
 
 
-def _quoting(error: str, quote: str) -> str:
+def _append_quote(error: str, quote: str) -> str:
     return f"{error}: {quote}" if quote else error
 
 
 def without_bodies(text: str) -> str:
-    """`GET /cart: status 500: no such table` -> `GET /cart: status 500`. A quote lasts to the end of its line."""
+    """Removes quoted response bodies, each to the end of its line: `status 500: no such table` becomes `status 500`."""
     return _VALUE.sub(undecided("", ""), _QUOTE.sub(r"\1", _SAID.sub("", text)))
 
 

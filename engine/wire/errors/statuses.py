@@ -9,7 +9,7 @@ _LIMITED = re.compile(r"rate.?limit|too many requests|throttl", re.IGNORECASE)
 
 
 def cause(status: int, words: str) -> Cause:
-    """`words` are the server's own."""
+    """Returns the cause that an HTTP status stands for. `words` are the server's own message."""
     if status == 429 or (status in (403, 503) and _LIMITED.search(words)):
         return Cause.RATE_LIMIT
     if status == 503:
@@ -25,6 +25,8 @@ def telling_words(words: str) -> str:
 
 
 def cause_in_text(error: str) -> Cause:
-    """For an error without a cause: one that a release up to 0.2.0 has stored, or that of another probe than `http`."""
+    """Reads the cause from the status in an error's text. Releases up to 0.2.0 and probes other than `http` store no
+    cause.
+    """
     after = error.partition("status ")[2]  # the server's words may quote another status
     return cause(int(after[:3]), after) if re.match("[0-9]{3}", after) else Cause.OTHER

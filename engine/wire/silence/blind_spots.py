@@ -11,7 +11,7 @@ FILE = "blind-spots.jsonl"
 
 
 def write_blind_spot(directory: Path, instrument: str, start: int, end: int) -> None:
-    """`instrument` is the name of a probe or a journey. Several processes append to the file."""
+    """Appends a blind spot of a probe or journey to the run's file, which several processes share."""
     with suppress(OSError), (directory / FILE).open("ab") as file:
         file.write(orjson.dumps({"instrument": instrument, "from": start, "to": end}) + b"\n")
 

@@ -68,7 +68,7 @@ class Brake:
     async def turn(self) -> Turn:
         """Waits while the request is held back. Pass the result to `send` at once."""
         now, latest = now_ns(), self._latest
-        distance = self._distance(now)
+        distance = self._request_gap(now)
         if now - latest.at < distance:
             latest.release = latest.release or asyncio.Event()
             await latest.release.wait()
@@ -81,11 +81,14 @@ class Brake:
     def send(
         self, turn: Turn, request: Coroutine[Any, Any, T], was_sent: Callable[[T], bool] = lambda _: True
     ) -> Coroutine[Any, Any, T]:
-        """Returns the result of the request. `was_sent` is false for a result that stands for `Overload`."""
+        """Wraps the request so that the brake sees whether it is answered. `was_sent` is false for a result that stands
+        for `Overload`.
+        """
         watched = self._watch(turn, request, was_sent)
         return self._keep_open(turn, watched) if turn.stays_open else watched
 
     async def _keep_open(self, turn: Turn, request: Coroutine[Any, Any, T]) -> T:
+        """Awaits the request, and leaves it open if its caller gives up."""
         task = asyncio.create_task(request)
         task.add_done_callback(
             lambda _: task.cancelled() or task.exception()
@@ -106,13 +109,16 @@ class Brake:
     def _is_silent(self) -> bool:
         return self._silent_since > self.server.answered_at
 
-    def _distance(self, now: int) -> float:
+    def _request_gap(self, now: int) -> float:
+        """Returns the least time between two requests, in ns: a share of the silence so far."""
         if not self._is_silent():
             return 0.0
         return min(self.share * (now - max(self._silent_since, self._eased_at)), MAX_DISTANCE)
 
     async def _watch(self, turn: Turn, request: Coroutine[Any, Any, T], was_sent: Callable[[T], bool]) -> T:
-        """An error counts as an answer, and so does a failure to connect: neither leaves work at the server."""
+        """Awaits the request, and notes an answer or silence. An error or a failure to connect counts as an answer:
+        neither leaves work at the server.
+        """
         try:
             result = await request
         except asyncio.CancelledError:
@@ -131,6 +137,7 @@ class Brake:
             turn.is_open, turn.previous = False, None
 
     def _note_answer(self, turn: Turn) -> None:
+        """Ends the silence, and releases the requests that were held back next to this one."""
         turn.is_answered, self.server.answered_at = True, now_ns()
         for neighbor in (turn.previous, turn):
             if neighbor and neighbor.release:
@@ -139,6 +146,7 @@ class Brake:
             asyncio.get_running_loop().call_later(GRACE, self._check_overtaken, turn.previous, turn.at)
 
     def _check_overtaken(self, overtaken: Turn, next_sent: int) -> None:
+        """Reports a blind spot if a request is still unanswered although the next one was answered."""
         if self.on_blind_spot and not overtaken.is_answered:
             self.on_blind_spot(overtaken.at, next_sent)
 

@@ -14,7 +14,7 @@ from django.utils import timezone
 from apps.accounts import single_sign_on, teams
 from apps.accounts.models import Member, RoleInEnvironment, Team
 from apps.accounts.roles import Role
-from apps.assessments.finding_list.assigning import readers
+from apps.assessments.finding_list.assigning import assignable_users
 from apps.assessments.models import Finding
 from apps.audit.models import Entry
 from apps.notifications.models import Route
@@ -60,7 +60,7 @@ def test_only_that_environment_opens(admin_client: Client, eva: User) -> None:
     give(admin_client, eva, "", "production", "viewer")
     assert seen_by(eva) == {"pay-live", "shared-live"}
     findings = [Finding(target=Target.objects.get(name=name)) for name in ("pay-live", "pay-staging")]
-    assert [eva in readers(finding) for finding in findings] == [True, False]
+    assert [eva in assignable_users(finding) for finding in findings] == [True, False]
 
 
 def test_each_remove_button_removes_its_own_row(admin_client: Client, eva: User) -> None:

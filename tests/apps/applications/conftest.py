@@ -41,5 +41,5 @@ def perform(assessment, changes=None, experiments=None):
 
 def states_of(entry, version=""):
     """Returns the state of each listed test by its title, with the reason if it is outdated."""
-    found = states.of_applications([entry.pk], version)[entry.pk]
+    found = states.states_by_application([entry.pk], version)[entry.pk]
     return {each.test.title: each.why_outdated or each.state for each in found}

@@ -77,13 +77,13 @@ PRODUCTION = {
 
 @pytest.fixture
 def staging(db, monkeypatch):
-    monkeypatch.setattr("apps.assessments._watching.watch", lambda target: None)
+    monkeypatch.setattr("apps.assessments._watching.watch_calls", lambda target: None)
     applying.apply(FILE, {}, "ada")
     return Target.objects.get(name="web")
 
 
 def export(name="staging/Shop"):
-    return exporting.export(lookup.find(name))
+    return exporting.export_application(lookup.find(name))
 
 
 def changes_of(text, environ=None, by="bob", **options):

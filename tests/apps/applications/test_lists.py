@@ -165,7 +165,7 @@ def test_an_experiment_follows_its_service_and_stays_off_once_removed(test_list,
     other = factories.target("other")
     save_experiment(factories.document("other", name="sale"), by="ada", instance=sale())
     assert ("sale" in states_of(shop), "sale" in states_of(other)) == (False, True)
-    editing.remove(other.test_list, other.test_list.tests.all(), "ada")
+    editing.remove_tests(other.test_list, other.test_list.tests.all(), "ada")
     save_experiment(factories.document("other", name="sale", baseline="2s"), by="ada", instance=sale())
     assert not states_of(other)
     entry = Entry.objects.filter(kind="list of tests").first()

@@ -166,10 +166,10 @@ def test_an_approval_covers_the_zones_of_each_service(zones, shop):
 
 
 def test_the_file_has_the_tests(zones, shop):
-    text = exporting.export(lookup.of_entry(shop.pk))
+    text = exporting.export_application(lookup.get_application(shop.pk))
     assert "zone-lost:a" in text
     assert not applying.apply(text, {}, "ada").made
-    editing.remove(zones, ListedTest.objects.filter(question="zone-lost:a"), "ada")
+    editing.remove_tests(zones, ListedTest.objects.filter(question="zone-lost:a"), "ada")
     assert [change.name for change in applying.apply(text, {}, "ada").made] == ["Zone a is lost"]
 
 

@@ -47,7 +47,9 @@ def test_the_settings_change_them_and_that_is_audited_and_outdates_passes(test_l
     assert stored(shop) == Objectives(rpo=300)
     assert Entry.objects.filter(kind="service").latest("pk").changes == {"rpo": [None, 300]}
     assert set(states_of(shop).values()) == {basis.CHANGES["objectives"]}
-    assert yaml.safe_load(exporting.export(lookup.of_entry(shop.pk)))["objectives"] == {"rpo": "5m"}
+    assert yaml.safe_load(exporting.export_application(lookup.get_application(shop.pk)))["objectives"] == {
+        "rpo": "5m"
+    }
 
 
 def test_the_settings_keep_what_another_form_has_changed_and_name_a_stricter_limit(shop, admin_client):

@@ -71,7 +71,7 @@ def test_later_changes_leave_a_period_as_it_was(test_list, shop, clock):
     with clock.at(start + 50 * DAY):
         edit("db", name="store")
         edit("shop", rto="5s")
-        editing.remove(test_list, test_list.tests.filter(dependency__name="cache"), "ada")
+        editing.remove_tests(test_list, test_list.tests.filter(dependency__name="cache"), "ada")
     assert figures_of(shop, start, until) == before
     with clock.at(start + 51 * DAY):
         Run.objects.all().delete()

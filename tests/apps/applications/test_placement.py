@@ -117,7 +117,7 @@ def test_the_file_has_zones_and_hosts_and_a_second_apply_changes_nothing():
     applying.apply(FILE, {}, "ada")
     Node.objects.filter(name="b").update(zone="read", read_zone="read")
     assert not applying.apply(FILE, {}, "ada").made
-    text = exporting.export(lookup.find("web"))
+    text = exporting.export_application(lookup.find("web"))
     assert "host: rack-1" in text
     assert not applying.apply(text, {}, "ada").made
     assert applying.apply(FILE.replace("zone: 1", "zone: 2"), {}, "ada").made

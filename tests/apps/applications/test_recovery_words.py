@@ -78,8 +78,8 @@ def test_an_objective_that_no_test_measures_is_not_met_in_the_headline():
 def test_an_open_objective_names_its_tests():
     undecided = StateOfObjective("rpo", 10, "open", 0, open_in=(1,))
     sentence = "The RPO stays open until it is met in “<b>db</b> crashes”."
-    assert sentence in summary.not_covered(weekly(PASSED, rpo=undecided), QUARTER)
-    assert sentence not in summary.not_covered(weekly(PASSED), QUARTER)
+    assert sentence in summary.describe_coverage_gaps(weekly(PASSED, rpo=undecided), QUARTER)
+    assert sentence not in summary.describe_coverage_gaps(weekly(PASSED), QUARTER)
 
 
 def test_a_real_incident_beyond_the_rto_stands_beside_a_met_objective():
@@ -89,19 +89,19 @@ def test_a_real_incident_beyond_the_rto_stands_beside_a_met_objective():
 
 
 def test_runs_have_a_column_for_the_version_only_if_one_has_a_version():
-    assert "Version" not in next(tables.runs(weekly(PASSED), QUARTER))
-    rows = tables.runs(weekly(PASSED, replace(PASSED, version="2.4")), QUARTER)
+    assert "Version" not in next(tables.run_rows(weekly(PASSED), QUARTER))
+    rows = tables.run_rows(weekly(PASSED, replace(PASSED, version="2.4")), QUARTER)
     assert [row["Version"].text for row in rows] == ["–", "2.4"]
 
 
 def test_failures_stay_visible_after_the_fix():
     figures = weekly(SLOW, UNDECIDED, STUCK, PASSED, LOSING, PASSED)
-    rows = [[cell.text.split() for cell in row.values()] for row in tables.failures(figures, QUARTER)]
+    rows = [[cell.text.split() for cell in row.values()] for row in tables.failure_rows(figures, QUARTER)]
     assert [(" ".join(row[1]), " ".join(row[3])) for row in rows] == [
         ("5 Oct to 19 Oct", "Passed again 26 Oct, run 4"),
         ("2 Nov", "Passed again 9 Nov, run 6"),
     ]
-    (test,) = tables.tests(figures, QUARTER)
+    (test,) = tables.rows_of_tests(figures, QUARTER)
     assert (test["Failed"].text, test["Recovery time"].note) == ("3", "at worst not recovered")
     recovery, loss, *_ = summary.tiles(figures)
     assert (recovery.value, recovery.note.split(" · ")[1]) == ("Met", "exceeded in 2 runs of the period")
@@ -110,7 +110,7 @@ def test_failures_stay_visible_after_the_fix():
 
 def test_the_chart_has_each_rto_for_its_time_and_keeps_titles_as_text():
     change = ChangeOfObjectives(QUARTER.start + timedelta(days=31), Objectives(rto=60), LIMITS)
-    drawn = chart.chart(weekly(STUCK, UNDECIDED, PASSED, changes_of_objectives=(change,)), QUARTER)
+    drawn = chart.build_chart(weekly(STUCK, UNDECIDED, PASSED, changes_of_objectives=(change,)), QUARTER)
     assert drawn["limits"] == [{"from": 0, "to": 31, "y": 60}, {"from": 31, "to": 92, "y": 30}]
     stuck, passed = drawn["series"][0]["points"]
     assert {"y": stuck["y"], "text": "Not recovered"} in drawn["y_ticks"]

@@ -110,14 +110,14 @@ def test_deleting_a_service_names_the_schedule(schedule, shop):
     with pytest.raises(Refused, match="Delete the schedule first"):
         delete_target(shop)
     cache = Target.objects.get(name="cache")
-    assert schedule in [use.row for use in uses.of(cache).listed]
+    assert schedule in [use.row for use in uses.uses_of(cache).listed]
     delete_target(cache)
     assert perform(tick().assessment).report["headline"] == "2 of 2 tests passed"
 
 
 def test_an_empty_list_looks_broken(schedule, test_list, shop, admin_client):
     assert next_starts(Schedule.objects.all(), timezone.now(), 5)
-    editing.remove(test_list, ListedTest.objects.listed(), "ada")
+    editing.remove_tests(test_list, ListedTest.objects.listed(), "ada")
     assert not next_starts(Schedule.objects.all(), timezone.now(), 5)
     assert "The list has no tests" in admin_client.get("/schedules/").text
     assert any("Tests of shop is invalid" in item["text"] for item in attention.items())
@@ -130,7 +130,7 @@ def test_an_empty_list_looks_broken(schedule, test_list, shop, admin_client):
 @pytest.mark.parametrize(
     "change",
     [
-        lambda test_list, by: editing.remove(test_list, ListedTest.objects.listed()[:1], by),
+        lambda test_list, by: editing.remove_tests(test_list, ListedTest.objects.listed()[:1], by),
         lambda test_list, by: editing.save_settings(test_list, {"restart": True}, by),
         lambda _, by: save_experiment(factories.document("db", name="new"), by=by),
         lambda _, by: save_experiment(

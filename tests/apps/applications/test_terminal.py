@@ -61,7 +61,7 @@ def given(state: Path) -> handover.Handover:
 
 
 def leave(state: Path, given: handover.Handover) -> None:
-    handover.leave(state, given)
+    handover.write_handover(state, given)
     from_terminal.tick()
 
 
@@ -156,7 +156,7 @@ def test_a_continued_assessment_gets_its_full_plan_and_its_further_runs(
     write_run(state, first)
     leave(state, replace(given, plan=partial, steps={first: KILLS[first]}, is_done=True))
     write_run(state, second)
-    leave(state, replace(given, plan=continuation.extended(partial), steps=KILLS, is_done=True))
+    leave(state, replace(given, plan=continuation.extend_to_full_plan(partial), steps=KILLS, is_done=True))
     assessment = Assessment.objects.get(state="done")
     assert (assessment.steps, assessment.steps_done, assessment.attempts.count()) == (2, 2, 2)
 
@@ -174,7 +174,7 @@ def test_an_exported_experiment_runs_in_the_dashboard_unless_it_was_edited(
     monkeypatch.setattr("chaosboard.paths.STATE", state)
     monkeypatch.setattr("engine.runtime.crash.exit_inconclusive", lambda: None)
     monkeypatch.setattr("engine.__main__.main", lambda *_, **__: "engine")
-    monkeypatch.setattr(command, "_board", lambda _, words: call_command(*words))
+    monkeypatch.setattr(command, "_run_dashboard_command", lambda _, words: call_command(*words))
     monkeypatch.setattr(run_experiment, "has_worker", lambda: True)
     monkeypatch.setattr(run_experiment.Command, "_follow", lambda _, run: run)
     assert run() == "engine"  # no dashboard has used this state directory

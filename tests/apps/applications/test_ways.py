@@ -103,7 +103,7 @@ def test_a_pass_is_outdated_after_its_limit_has_changed(test_list, shop, admin_c
     perform(running.start(test_list, by="ada"))
     sale = Experiment.objects.get(name="sale")
     if not is_listed:
-        editing.remove(test_list, ListedTest.objects.filter(experiment=sale), "ada")
+        editing.remove_tests(test_list, ListedTest.objects.filter(experiment=sale), "ada")
     pages = ("/experiments/", sale.get_absolute_url())
     assert not any("Outdated" in admin_client.get(page).text for page in pages)
     save_experiment(sale.current.document | {"expect": {"recover_within": "1s"}}, by="ada", instance=sale)

@@ -9,7 +9,7 @@ from apps.assessments import finding_list
 from apps.assessments.models import Assessment, Finding
 from apps.reports.page import call_map, call_map_of_run
 from engine.assessment.plan_parts import Service
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.judge import judge
 from tests.engine.judge.test_witness import scenes as scenes
 from tests.support.records.traced import plan_with_calls, traced_run
@@ -20,7 +20,7 @@ def arrows(drawn):
 
 
 def path_of(plan, more_calls=(), **changes):
-    whole = report(
+    whole = build_report(
         plan, [traced_run(plan, {("POST /charges", "response-lost"): [{"repeated": {"charged": 2}}] * 3})]
     )
     rows = (replace(whole.calls[0], service=caller, dependency=called) for caller, called in more_calls)

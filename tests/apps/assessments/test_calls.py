@@ -161,7 +161,7 @@ def test_services_named_risk_or_calls_can_be_renamed(shop: Target) -> None:
     stored_calls.assessed(shop)
     row = Finding.objects.get(is_risk=True)
     row.involved += [{"name": "risk", "key": 901}, {"name": "calls", "key": 902}]
-    found = findings.as_named(row, {shop.pk: "store", 901: "fraud", 902: "phone"})
+    found = findings.with_service_names(row, {shop.pk: "store", 901: "fraud", 902: "phone"})
     assert (found.key, found.step) == ("duplicate-effect:store:cache:risk", "(calls)")
 
 

@@ -143,9 +143,9 @@ def test_the_time_left_falls_during_a_run_and_rises_when_that_is_overdue(shop) -
 @pytest.mark.slow
 def test_the_page_gives_a_time_that_follows_a_lowered_load(shop, admin_client) -> None:
     assessment = services.begin(shop, by="ada")
-    usual = _page.estimate(assessment)
+    usual = _page.estimate_seconds_left(assessment)
     assessment.report |= {"pace": "Load lowered.", "max_rate": 0.2, "check_interval": 7.0}
     assessment.save()
-    lowered = _page.estimate(assessment)
+    lowered = _page.estimate_seconds_left(assessment)
     assert lowered > 2 * usual
     assert re.search(r"· about \d+ min left", admin_client.get(assessment.get_absolute_url()).text)

@@ -74,7 +74,7 @@ def test_it_runs_its_plan_and_floods_nothing(shop: Target, admin_client: Client)
     (trial,) = scores[shop.pk].newest.values()  # the built results have one kind of fault
     assert (trial.held, trial.run, trial.recovered_in) == (False, finding.run_id, 9.4)
     cache, db = (Target.objects.get(name=name).pk for name in ("cache", "db"))
-    assert services.arrows([shop.pk]) == {(shop.pk, cache): "hard", (shop.pk, db): "hard"}
+    assert services.measured_dependencies([shop.pk]) == {(shop.pk, cache): "hard", (shop.pk, db): "hard"}
 
 
 def test_the_board_ticks_on_between_two_runs(shop: Target) -> None:
@@ -232,7 +232,7 @@ def test_it_goes_on_with_a_renamed_service_and_spares_one_that_took_its_name(sho
 @pytest.mark.slow
 def test_a_defect_ends_the_assessment_and_not_the_tick(shop: Target, monkeypatch: Any) -> None:
     assessment = services.begin(shop, CACHE_DOWN, by="ada")
-    monkeypatch.setattr("engine.assessment.reports.reporting.report", lambda plan, tries: 1 / 0)
+    monkeypatch.setattr("engine.assessment.reports.reporting.build_report", lambda plan, tries: 1 / 0)
     perform(assessment)
     assert state_of(assessment) == (
         "stopped",

@@ -168,6 +168,6 @@ def test_a_name_that_is_no_file_goes_to_the_board(
     monkeypatch.setattr(sys, "argv", ["chaosboard", "assess", *arguments])
     monkeypatch.setattr("engine.runtime.crash.exit_inconclusive", lambda: None)
     monkeypatch.setattr("engine.__main__.main", lambda argv, **_: ("engine", argv))
-    monkeypatch.setattr(command, "_board", lambda name, argv: (name, argv))
+    monkeypatch.setattr(command, "_run_dashboard_command", lambda name, argv: (name, argv))
     called: object = command.main()
     assert called == ("manage" if of_board else "engine", ["assess", *arguments])

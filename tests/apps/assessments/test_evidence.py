@@ -118,7 +118,7 @@ def test_a_finding_that_was_stored_without_evidence_opens(client: Client, row: F
     ],
 )
 def test_own_frames_stand_out_and_no_line_is_lost(text: str, own: list[int]) -> None:
-    stretches = excerpts.listing(Excerpt("log", "web1", 0.0, text), "com/shop/P.java:4").stretches
+    stretches = excerpts.build_listing(Excerpt("log", "web1", 0.0, text), "com/shop/P.java:4").stretches
     lines = [(stretch.kind, line) for stretch in stretches for line in stretch.lines]
     assert [line for _, line in lines] == text.splitlines()
     assert [i for i, (kind, _) in enumerate(lines) if kind == "own"] == own

@@ -133,7 +133,7 @@ def test_a_new_name_changes_fields_and_no_sentence(old: str, key: str, step: str
         return Found("crash", name, name, "", sentence, "1", fix=sentence, general_fix=sentence, **fields)
 
     row = Finding(data=named(old).to_dict(), involved=[{"name": old, "key": 1}])
-    assert findings.as_named(row, {1: "sessions"}) == named("sessions")
+    assert findings.with_service_names(row, {1: "sessions"}) == named("sessions")
 
 
 def test_no_page_links_to_a_deleted_run(finding: Finding, admin_client: Client) -> None:
@@ -212,5 +212,5 @@ def test_verify_fix_says_that_the_application_is_down(shop: Target, finding: Fin
 def test_the_pdf_and_the_shared_page_list_what_was_seen_once(shop: Target) -> None:
     assessment = perform(services.begin(shop, CACHE_DOWN, by="ada"), HARD, runs=1)
     (doubt,) = services.report_of(assessment).unconfirmed
-    page = render_to_string("assessments/paper.html", paper.context(assessment))
+    page = render_to_string("assessments/paper.html", paper.paper_context(assessment))
     assert doubt.text in page.partition("<h2>Seen once</h2>")[2]

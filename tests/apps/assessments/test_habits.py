@@ -50,7 +50,7 @@ def test_a_chart_shows_the_whole_wait_although_another_call_was_held_meanwhile()
     first, second, third = result.faults
     result = replace(result, faults=(first, replace(second, injected_at=10.0), third))
     finding = replace(assessed.example_report().findings[0], fault=first.id)
-    assert pages_charts._window(finding, result)[2] == third.injected_at
+    assert pages_charts._fault_window(finding, result)[2] == third.injected_at
 
 
 @pytest.mark.slow

@@ -39,7 +39,9 @@ def verify(client, result):
     address, runs = f"/api/v1/findings/{finding().pk}", 0
     client.post(f"{address}/verify")
     while run := Run.objects.filter(state="queued").first():
-        assert finding_list.adjust(run, run.version.to_engine()).faults[0].fault.nodes == ["leader"]
+        assert finding_list.adjust_to_finding(run, run.version.to_engine()).faults[0].fault.nodes == [
+            "leader"
+        ]
         end(run, result)
         runs += 1
     outcome = client.get(address).json()["verification"]
@@ -49,9 +51,9 @@ def verify(client, result):
 @pytest.mark.slow
 def test_a_scheduled_pass_leaves_it_open_and_starts_nothing(kill, lost_one, sound):
     run = ran(kill, sound, trigger="schedule 1")
-    finding_list.store(run.pk)
+    finding_list.store_run_findings(run.pk)
     assert (finding().state, Run.objects.count()) == ("open", 2)
-    assert finding_list.verification(finding()).text.startswith(
+    assert finding_list.latest_verification(finding()).text.startswith(
         "Not seen in 1 of the 20 runs needed. That may be luck"
     )
     rejudge._replace(run, replace(sound, verdict=Verdict.UNKNOWN), "ada")
@@ -87,7 +89,7 @@ def test_a_finding_that_is_back_after_one_pass_needs_repeats(admin_client, kill,
     fast = replace(sound, expectations=(replace(missed, verdict=Verdict.HELD),))
     states = [ran(kill, result) and finding().state for result in (slow, fast, slow, fast)]
     assert states == ["open", "closed", "open", "open"]
-    assert finding_list.verification(finding()).text.startswith("Not seen in 1 of the 9 runs needed.")
+    assert finding_list.latest_verification(finding()).text.startswith("Not seen in 1 of the 9 runs needed.")
 
 
 @pytest.mark.slow
@@ -126,10 +128,12 @@ def test_verify_fix_hits_the_node_that_has_the_role_now(admin_client, kill, lost
     named = factories.experiment(kill.target, name="Kill the first", faults=faults)
     ran(named, on(first, lost, first))
     ran(named, on(first, sound, second))
-    assert "hit the coordinator, and this run hit" in finding_list.verification(finding()).text
+    assert "hit the coordinator, and this run hit" in finding_list.latest_verification(finding()).text
     admin_client.post(f"/api/v1/findings/{finding().pk}/verify")
     run = Run.objects.get(state="queued")
-    assert finding_list.adjust(run, run.version.to_engine()).faults[0].fault.nodes == ["coordinator"]
+    assert finding_list.adjust_to_finding(run, run.version.to_engine()).faults[0].fault.nodes == [
+        "coordinator"
+    ]
     end(run, on(second, sound, second))
     assert finding().state == "closed"
 

@@ -63,7 +63,7 @@ def test_a_schedule_leaves_it_out_until_a_person_allows_it(
 
 
 def test_a_frozen_leader_needs_consent_and_a_frozen_follower_does_not() -> None:
-    asked = {kill.question: kill.verb for kill in agreed_kills.of_steps(planned().steps, []).values()}
+    asked = {kill.question: kill.verb for kill in agreed_kills.kills_in_steps(planned().steps, []).values()}
     assert (asked["leader-silent"], "frozen-node" in asked) == ("freezes the leader of", False)
 
 

@@ -69,8 +69,8 @@ def test_the_plan_says_what_it_kills_and_starts_only_the_selected_steps(admin_cl
 
 def test_the_loads_of_a_tipping_point_are_one_choice_that_kills_nothing() -> None:
     plan = assessed.shop_plan()
-    loads = tipping.steps(plan.steps[:1], plan.journeys)
-    (choice,) = pages_plan.choices(replace(plan, steps=loads))
+    loads = tipping.plan_load_steps(plan.steps[:1], plan.journeys)
+    (choice,) = pages_plan.step_choices(replace(plan, steps=loads))
     assert choice.value.splitlines() == [step.key for step in loads]
 
 
@@ -150,7 +150,7 @@ def test_another_user_approves_the_plan_on_its_page(admin_client, client, entry)
 
 def test_a_cell_has_its_result_in_words_with_figures_and_run() -> None:
     report = assessed.example_report()
-    rows = {(row.caller, row.dependency): row for row in pages_matrix.rows(report)}
+    rows = {(row.caller, row.dependency): row for row in pages_matrix.matrix_rows(report)}
     browse, order = rows["api", "payments"].tiles
     assert (browse.word, order.word) == ("Unaffected", "Duplicate write")
     assert order.figures[:3] == ["12 duplicated", "timeout 2.02\u00a0s", "2 calls"]

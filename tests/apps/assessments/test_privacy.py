@@ -135,7 +135,7 @@ def test_nothing_goes_to_people_without_a_login_or_into_the_audit_log(row: Findi
 
     services.accept(row, "Known.", "ada")
     services.reopen(row, "ada")
-    keeping.end_with_service(shop)
+    keeping.follow_service_deletion(shop)
     for model in (Notice, Entry):  # webhooks and e-mails send a notice
         stored = str(list(model.objects.values()))
         assert ("marked optional" in stored, PLANTED in stored) == (True, False)
@@ -151,6 +151,6 @@ def test_coverage_names_a_call_only_to_the_teams_of_both_services() -> None:
     }
     for seen, times in (({"api", "db"}, 2), ({"api"}, 0), ({"db"}, 0)):
         assert (
-            str(_private.of_report({"coverage_table": [row]}, seen, sees_all=False)).count("GET cart")
+            str(_private.redact_report({"coverage_table": [row]}, seen, sees_all=False)).count("GET cart")
             == times
         )

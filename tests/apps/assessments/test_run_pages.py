@@ -24,7 +24,7 @@ def storm(shop: Target) -> Finding:
     plan, key = assessed.shop_plan(), "api -> recommendations#down"
     run = factories.run(factories.experiment(shop), state="done", verdict="held", trigger="assessment 7")
     tries = [assessed.tried(plan, key, {key: assessed.Taken(calls=16)}, str(run.pk + i)) for i in (1, 0)]
-    found = reporting.report(plan, tries)
+    found = reporting.build_report(plan, tries)
     finished(shop, run, 7)
     Run.objects.update(result=tries[1].result.to_dict())
     Assessment.objects.update(report=found.to_dict())

@@ -21,7 +21,7 @@ from apps.schedules.models import Freeze, Schedule, Slot
 from apps.targets.models import Environment, Target
 from apps.targets.services import delete_target
 from engine.assessment.plan_parts import EACH_CALL
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.errors import BadInput, Refused
 from tests.support.records.traced import plan_with_calls, traced_run
 from tests.support.rows.stored_assessments import CACHE_DOWN, HARD, perform
@@ -56,7 +56,7 @@ def test_the_next_assessment_puts_the_calls_last_that_the_previous_one_has_tried
     schedule = schedules.save_schedule(HOURLY, by="ada")
     earlier = services.begin(shop, CACHE_DOWN, by="ada", trigger=f"schedule {schedule.pk}")
     services.stop(earlier, "ada")
-    Assessment.objects.update(report=report(plan, [traced_run(plan)]).to_dict())
+    Assessment.objects.update(report=build_report(plan, [traced_run(plan)]).to_dict())
     monkeypatch.setattr(services, "begin", begin := Mock(return_value=earlier))
 
     assessing.start(Slot(schedule=schedule), planned)

@@ -37,10 +37,10 @@ def end_runs(result):
     experiments = []
     while queued := list(Run.objects.filter(state="queued")):
         (run,) = queued
-        assert finding_list.verification(finding()).run == run
+        assert finding_list.latest_verification(finding()).run == run
         experiments.append(run.version.experiment)
         end(run, result)
-    return experiments, finding_list.verification(finding()).state
+    return experiments, finding_list.latest_verification(finding()).state
 
 
 def test_one_click_repeats_both_experiments_in_turn(admin_client, kill, other, sound):

@@ -79,7 +79,7 @@ class Checks(Steps):
 
     @invariant()
     def check_lists(self) -> None:
-        lists = states.of_applications(service.key for service in self.model.all(Service))
+        lists = states.states_by_application(service.key for service in self.model.all(Service))
         found = {(key, each.test.experiment_id): each.state for key, own in lists.items() for each in own}
         listed = {(one.plan.target.key, one.key): one for one in self.model.all(Experiment) if one.is_listed}
         assert found.keys() == listed.keys(), "A list does not hold what the users put there."

@@ -24,7 +24,7 @@ from apps.runs.models import Run
 from apps.runs.workers import execution
 from apps.schedules.services import save_schedule
 from apps.targets import hidden
-from apps.targets.dependencies import add_dependency, complete, dependents, named
+from apps.targets.dependencies import add_dependency, complete, dependents, service_named
 from apps.targets.models import Environment, Target
 from apps.targets.names import find_service
 from apps.targets.ownership import alert_filter
@@ -131,7 +131,7 @@ def test_a_dependency_on_another_environment_is_never_rebound(db) -> None:
     called = save("db", "production")
     api = save("api", "staging", depends_on=["db"])
     save("db", "dev")
-    assert named("db", "staging") == called
+    assert service_named("db", "staging") == called
     assert list(save("api", "staging", api, depends_on=["db"]).depends_on.all()) == [called]
     with pytest.raises(BadInput, match="would use two services named “db”"):
         save("db", "staging")
@@ -150,7 +150,7 @@ def test_two_namesakes_can_depend_on_one_shared_service(both, place, watched) ->
         add_dependency(entry, login)
     assert dependents(login) == [shops[watched]]
     experiment = save_experiment(factories.document("login"), by="ada")
-    around = surroundings.of_run(experiment.current.to_engine(), login.to_engine(), login)
+    around = surroundings.services_for_run(experiment.current.to_engine(), login.to_engine(), login)
     assert [(service.name, service.environment) for service in around.watched] == [("shop", watched)]
     for environment, entry in shops.items():
         assessment = perform(assessments.begin(entry, CACHE_DOWN, by="ada"))
@@ -164,7 +164,9 @@ def test_a_watched_service_of_another_environment_is_never_rebound(both) -> None
     experiment = sale("staging", watch=["status"])
     first = experiment.current
     save("status", "dev")
-    around = surroundings.of_run(first.to_engine(), experiment.target.to_engine(), experiment.target)
+    around = surroundings.services_for_run(
+        first.to_engine(), experiment.target.to_engine(), experiment.target
+    )
     assert [service.environment for service in around.watched] == ["production"]
     with pytest.raises(BadInput, match="would use two services"):
         save("status", "staging")
@@ -172,7 +174,7 @@ def test_a_watched_service_of_another_environment_is_never_rebound(both) -> None
     save("status", "staging")
     assert first.references["services"]["status"] == watched.pk
     with pytest.raises(Refused, match="now means another service"):
-        other_services.checked(first, experiment.target)
+        other_services.check_other_services(first, experiment.target)
 
 
 @BOTH
@@ -225,7 +227,7 @@ def test_an_assessment_never_goes_on_with_the_namesake_of_a_deleted_service(both
     Experiment.objects.all().delete()
     find_service("staging/cache").delete()
     with pytest.raises(BadInput, match="cache was deleted or moved"):
-        steps.of_step(assessment, step, "ada")
+        steps.experiment_for_step(assessment, step, "ada")
 
 
 @BOTH
@@ -306,7 +308,7 @@ def test_a_hidden_service_keeps_its_name_and_its_veil(both) -> None:
     key, user = find_service("staging/cache").pk, factories.user("bob")
     with visibility.seeing(roles.sight(user)):
         assert find_service("cache").environment.name == "production"
-        assert named("cache", "staging") is None
+        assert service_named("cache", "staging") is None
     Target.objects.filter(name="cache").update(team=other)
     assert hidden.neutral(key) in client_of(user).get(f"/api/v1/experiments/{experiment.pk}").json()["yaml"]
 

@@ -103,7 +103,7 @@ def addresses() -> Iterator[list[str]]:
 @pytest.fixture
 def empty(db: None, clock: Clock, addresses: list[str], monkeypatch: pytest.MonkeyPatch) -> Changes:
     """A dashboard with only its users and environments."""
-    monkeypatch.setattr("apps.assessments._watching.watch", lambda target: None)  # it starts a process
+    monkeypatch.setattr("apps.assessments._watching.watch_calls", lambda target: None)  # it starts a process
     monkeypatch.setattr(DRIVERS.get("memory"), "chosen", True)  # so that the form of a service offers it
     monkeypatch.setattr("django.test.client.store_rendered_templates", lambda *_, **__: None)  # it is slow
     monkeypatch.setattr("celery.Celery.send_task", lambda *_, **__: None)  # there is no broker

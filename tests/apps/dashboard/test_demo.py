@@ -67,7 +67,9 @@ def test_an_older_demo_is_recognized_by_its_files_and_not_by_names():
     queued = factories.run(factories.experiment(renamed))
     services.turn_off()
     assert (
-        names(Target.objects.filter(paused=True)) == names(services.of_demo()) == ["renamed", "valkey demo"]
+        names(Target.objects.filter(paused=True))
+        == names(services.demo_services())
+        == ["renamed", "valkey demo"]
     )
     assert Incident.objects.get(ended_at=None).target == own
     assert Run.objects.get(pk=queued.pk).ending == "aborted"
@@ -77,13 +79,13 @@ def test_the_demo_does_not_overwrite_a_users_service():
     own = factories.target("etcd demo")
     with pytest.raises(Refused, match="already called “etcd demo”"):
         services.turn_on([own.to_engine().to_dict()])
-    assert not services.of_demo()
+    assert not services.demo_services()
 
 
 def test_a_demo_service_with_other_servers_becomes_the_users(demo):
     save_target({"name": demo.name, "nodes": [{"address": "127.0.0.1:9"}]}, instance=demo, force=True)
     services.turn_off()
-    assert not services.of_demo()
+    assert not services.demo_services()
 
 
 @pytest.mark.slow

@@ -67,7 +67,7 @@ def test_an_address_a_request_and_a_login_give_a_data_check_on_the_worker(cleanu
         refused = client.post(page, {"store": store.pk, "url": wrong})
         assert (refused.status_code, PASSWORD in refused.text) == (400, False)
     client.post(page, {"store": store.pk, "url": store_url})
-    _setups.perform(Setup.objects.get().pk)
+    _setups.perform_setup(Setup.objects.get().pk)
     result = client.get(page).text
     assert f"stored in {store.name}" in result
     assert f'href="/applications/{Setup.objects.get().target_id}/">Choose tests' in result

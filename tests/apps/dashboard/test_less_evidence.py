@@ -21,7 +21,7 @@ from engine import ROOT
 from engine.assessment import Plan, Try
 from engine.assessment.commands import verification
 from engine.assessment.reports import baseline
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.runs import RunRecord, findings_of, why_not_cleared
 from engine.assessment.signs import reading
 from engine.judge import judge
@@ -106,7 +106,7 @@ def test_a_failed_assessment_never_improves(name, recordings, tmp_path):
     stored = json.loads((folder / "assessment.json").read_text())
     plan = Plan.from_dict(stored["plan"])
     tries = [Try(step, run, judge(folder / run)) for run, step in stored["steps"].items()]
-    whole = report(plan, tries)
+    whole = build_report(plan, tries)
     assert (whole.verdict, whole.complete) == ("violated", True)
 
     for seed in SEEDS:
@@ -122,9 +122,13 @@ def test_a_failed_assessment_never_improves(name, recordings, tmp_path):
             losses.append(lost)
         limited = replace(plan, time_limit=dice.choice([0.0, 0.0, 10.0]))
         for count in range(1, len(fewer) + 1):  # it may be stopped after any run
-            later = report(limited, fewer[:count])
+            later = build_report(limited, fewer[:count])
             assert later.verdict != "held", (seed, count, losses)
-            assert baseline.compared(later, whole).fixed == (), (seed, count, losses)
+            assert baseline.compare_with_baseline(later, whole).fixed == (), (seed, count, losses)
             for finding in whole.findings:
-                assert not reading.passed(finding, limited, fewer[:count]), (seed, count, losses)
-                assert verification.concluded(finding, later).verdict != "held", (seed, count, losses)
+                assert not reading.is_finding_fixed(finding, limited, fewer[:count]), (seed, count, losses)
+                assert verification.conclude_verification(finding, later).verdict != "held", (
+                    seed,
+                    count,
+                    losses,
+                )

@@ -71,7 +71,7 @@ def test_the_workload_is_added_once_with_what_it_calls(
     for _ in range(2):
         answer = client.post(reverse("add_address"), {"url": f"http://{FRONT}:{PORT}/products"})
         assert answer.status_code == 302, answer.context["form"].errors
-        _setups.perform(Setup.objects.get().pk)
+        _setups.perform_setup(Setup.objects.get().pk)
         assert Setup.objects.get().error == ""
     api, web = Target.objects.order_by("name")
     assert (web.entry, web.connection, list(web.depends_on.all())) == (

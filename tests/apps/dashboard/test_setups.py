@@ -57,7 +57,7 @@ def find(client: Client, address: str, text: str = "") -> Any:
 
 def play(client: Client, page: str, *requests: int) -> str:
     client.post(page, {"request": requests})
-    _setups.perform(Setup.objects.get().pk)
+    _setups.perform_setup(Setup.objects.get().pk)
     return client.get(page).content.decode()
 
 
@@ -141,7 +141,7 @@ def test_a_job_that_no_worker_takes_says_so_and_is_not_played_later(application:
     client = member("blue")
     page = find(client, application.address).url
     Setup.objects.update(heard_at=timezone.now() - 2 * LOST_AFTER)
-    _setups.perform(Setup.objects.get().pk)
+    _setups.perform_setup(Setup.objects.get().pk)
     assert "No worker picked up the job" in client.get(page).text
     assert not Journey.objects.exists()
 
@@ -168,7 +168,7 @@ def test_requests_that_are_added_later_replace_the_first_journey(application: Ap
     assert "add a request that stores something" in play(client, page)
     assert client.post(page, {"text": ""}).status_code == 400
     client.post(page, {"text": f"curl {application.address}/offers"})
-    _setups.perform(Setup.objects.get().pk)
+    _setups.perform_setup(Setup.objects.get().pk)
     assert [step["get"] for step in Journey.objects.get().document["steps"]] == ["/offers"]
 
 

@@ -74,7 +74,7 @@ def test_a_busy_api_server_does_not_keep_the_next_run_from_starting(
     target, options = Target.objects.get(), Options(allow_data_loss=True, only=("leader-deleted",))
     prepared = services.prepare(target, options, "admin")
     stores.live.server.trouble("POST", "/selfsubjectaccessreviews", times=2, code=503)  # a page tries twice
-    monkeypatch.setattr(driver, "_known", {})
+    monkeypatch.setattr(driver, "_why_not_offered_cache", {})
     (step,) = prepared.plan.steps
     monkeypatch.setattr(course, "advance", lambda assessment: course._start_step(assessment, step))
     monkeypatch.setattr(services.sites, "tick_now", lambda: None)

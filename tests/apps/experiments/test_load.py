@@ -2,7 +2,7 @@
 
 from apps.experiments.editor_page.draft import Draft
 from engine.experiment import Experiment
-from engine.experiment.privileges import of_experiment
+from engine.experiment.privileges import privileges_needed
 
 LOAD = {"command": ["k6", "run", "my orders.js"], "env": {"TOKEN": "env:SHOP"}, "wait": "5s"}
 
@@ -13,4 +13,7 @@ def test_the_editor_keeps_the_load_and_its_program_must_be_allowed() -> None:
     )
     edited = Experiment.from_dict(Draft.of(stored.to_document()).document()[0])
     assert edited.load == stored.load
-    assert [(p.kind, p.name) for p in of_experiment(edited)] == [("program", "k6"), ("secret", "env:SHOP")]
+    assert [(p.kind, p.name) for p in privileges_needed(edited)] == [
+        ("program", "k6"),
+        ("secret", "env:SHOP"),
+    ]

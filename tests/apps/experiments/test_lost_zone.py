@@ -182,7 +182,7 @@ def test_the_zones_of_another_team_are_not_suggested(lost: Experiment) -> None:
 def test_its_problem_names_no_zone_of_another_team(lost: Experiment) -> None:
     Target.objects.filter(name="ledger").update(team=Team.objects.create(name="books"))
     Node.objects.filter(zone="a").update(zone="b")
-    validity.check([Experiment.objects.get()])
+    validity.store_problems([Experiment.objects.get()])
     assert Experiment.objects.get().problem == "It no longer fits its services."
 
 

@@ -78,7 +78,7 @@ def test_a_document_hides_the_services_of_other_teams(
 ) -> None:
     stored = lost.current.document
     monkeypatch.setattr(hidden, "known", lambda: SimpleNamespace(hidden={7: "db", 8: "mail"}))
-    shown = veiled_documents.document(ExperimentVersion(), stored)
+    shown = veiled_documents.redact_document(ExperimentVersion(), stored)
     assert shown["faults"][0]["lose-response"]["to"] == hidden.neutral(7)
     assert shown["journeys"][0]["steps"][1]["service"] == hidden.neutral(8)
 

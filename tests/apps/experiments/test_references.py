@@ -18,7 +18,7 @@ from apps.journeys import services as journeys
 from apps.journeys.models import Journey
 from apps.notifications.models import Route
 from apps.runs import services as runs
-from apps.runs.changes.storing import outdated
+from apps.runs.changes.storing import incomparable_figures
 from apps.runs.controls.approvals import ApprovalNeeded
 from apps.runs.models import Approval, Run
 from apps.schedules.models import Schedule
@@ -114,7 +114,7 @@ faults:
     finished.refresh_from_db()
     assert finished.version.text == TEXT
     assert finished.version.present_document == followed.document
-    assert not outdated(finished.version.document_without_names, followed.document_without_names)
+    assert not incomparable_figures(finished.version.document_without_names, followed.document_without_names)
 
 
 def test_a_clone_of_an_earlier_version_gets_the_present_names_in_its_own_layout(

@@ -9,7 +9,7 @@ from apps.experiments.services import save_experiment
 from apps.experiments.start.application import MAX_SERVICES
 from apps.experiments.start.form import StartForm
 from apps.experiments.start.recipe import Recipe
-from apps.experiments.start.sentences import describe
+from apps.experiments.start.sentences import describe_recipe
 from apps.runs.models import Run
 from apps.targets import services
 from apps.targets.models import Environment, Target
@@ -92,9 +92,9 @@ def test_a_leader_is_cut_off_from_its_peers_and_keeps_its_clients(ada):
     cache.nodes.filter(name="n1").update(up=True, leads=True)
     for action in ("cut", "data"):
         choices = {"action": action, "fault": "cut", "nodes": "leader"}
-        recipe = Recipe.of(StartForm({**choices, "target": str(cache.pk)}))
+        recipe = Recipe.from_form(StartForm({**choices, "target": str(cache.pk)}))
         assert recipe.fault() == {"partition": {"nodes": ["leader"], "between": "peers"}}
-        assert "and any Sentinels. Clients still reach it." in " ".join(describe(recipe))
+        assert "and any Sentinels. Clients still reach it." in " ".join(describe_recipe(recipe))
 
 
 @needs_root
@@ -223,26 +223,26 @@ def test_services_stand_below_their_application_once_and_without_its_name(ada):
     ("entered", "directory"), [("", {}), (" /srv/{node} ", {"directory": "/srv/{node}"})]
 )
 def test_a_power_failure_hits_all_nodes_of_a_store_and_checks_its_data(orders, entered, directory):
-    recipe = Recipe.of(StartForm({"action": "power", "target": str(orders.pk), "directory": entered}))
+    recipe = Recipe.from_form(StartForm({"action": "power", "target": str(orders.pk), "directory": entered}))
     document = recipe.document("")
     assert document["faults"][0]["power-failure"] == {"nodes": ["all"], **directory}
     assert list(document["workload"]) == ["set"]
-    assert "discards all that is not synced to disk" in " ".join(describe(recipe))
+    assert "discards all that is not synced to disk" in " ".join(describe_recipe(recipe))
 
 
 def test_a_disk_stall_hits_one_node_of_a_store_and_says_that_it_restarts(orders):
-    recipe = Recipe.of(StartForm({"action": "stall", "target": str(orders.pk)}))
+    recipe = Recipe.from_form(StartForm({"action": "stall", "target": str(orders.pk)}))
     document = recipe.document("")
     assert document["faults"][0]["disk-stall"] == {"nodes": [orders.nodes.all()[0].name]}
     assert list(document["workload"]) == ["set"]
-    assert "restarts on a copy of its data" in " ".join(describe(recipe))
+    assert "restarts on a copy of its data" in " ".join(describe_recipe(recipe))
 
 
 def test_a_power_failure_of_an_application_without_a_data_check_asks_for_a_journey(ada):
     web = make_target("web", kind="http")
     response = ada.get(START, {"action": "power", "target": web.pk})
     assert response.context["new_journey"] == f"/services/journeys/add/?service={web.pk}"
-    assert "workload" not in Recipe.of(response.context["form"]).document("")
+    assert "workload" not in Recipe.from_form(response.context["form"]).document("")
 
 
 @needs_root

@@ -9,7 +9,7 @@ from apps.dashboard.models import Setup
 from apps.experiments.models import Experiment
 from apps.experiments.start.failover import FailoverRecipe
 from apps.experiments.start.form import StartForm
-from apps.runs.changes.storing import outdated
+from apps.runs.changes.storing import incomparable_figures
 from apps.targets.models import Target
 from engine import faults
 from engine.assessment.cluster import under_application
@@ -49,7 +49,7 @@ def shop(orders, timeouts):
 
 
 def document(**choices):
-    recipe = FailoverRecipe.of(StartForm({"action": "failover", **choices}))
+    recipe = FailoverRecipe.from_form(StartForm({"action": "failover", **choices}))
     return Definition.from_dict(recipe.document("")).to_document()
 
 
@@ -77,8 +77,8 @@ def test_other_timeouts_of_the_store_keep_the_experiment_and_its_history(ada, sh
         ada.post(START, {"action": "failover", "fault": "freeze", "schedule": "yes", "confirmed": "yes"})
     first, second = (version.document for version in Experiment.objects.get().versions.order_by("number"))
     assert (first["faults"][0]["for"], first["recovery"]) != (second["faults"][0]["for"], second["recovery"])
-    assert not outdated(first, second)
-    assert outdated(first, document(fault="cut"))
+    assert not incomparable_figures(first, second)
+    assert incomparable_figures(first, document(fault="cut"))
 
 
 def test_the_environment_limits_the_wait(shop):
@@ -113,7 +113,7 @@ def test_a_set_up_asks_for_the_login_of_the_store_and_not_of_its_balancer(shop, 
     Target.objects.filter(kind="redis").update(connection={"port_only": True})
     Target.objects.filter(pk=orders.pk).update(entry="127.0.0.1:9100")
     checked = {"name": "order", "steps": [{"post": "/{mark}"}], "effects": [{"name": "listed", "get": "/"}]}
-    shown = _setup_views._result(
+    shown = _setup_views._result_context(
         Setup(target=shop, journey=shop.journeys.create(name="order", document=checked))
     )
     assert [row for row, _ in shown["locked"]] == [orders]
@@ -143,7 +143,9 @@ def test_kill_on_a_leader_points_to_fail_over(ada, shop, orders):
     [("switchover", {"transfer-leader"}), ("failover", {"kill", "transfer-leader", "failover-command"})],
 )
 def test_the_search_in_the_editor_finds_the_faults_of_a_failover(word, found):
-    assert found <= {name for name, fault in faults.REGISTRY if word in f"{name} {catalogue.first(fault)}"}
+    assert found <= {
+        name for name, fault in faults.REGISTRY if word in f"{name} {catalogue.first_paragraph(fault)}"
+    }
 
 
 def test_a_command_needs_the_allowlist_and_stays_out_of_addresses(ada, orders, settings):

@@ -38,7 +38,7 @@ def saved(client, target, **choices) -> dict:
 
 def performed(document: dict, row: Target) -> list[str]:
     experiment = Definition.from_dict(document)
-    target, watched, others = surroundings.of_run(experiment, row.to_engine(), row)
+    target, watched, others = surroundings.services_for_run(experiment, row.to_engine(), row)
     return [journey.name for journey in with_all_journeys(experiment, [target, *watched, *others]).journeys]
 
 

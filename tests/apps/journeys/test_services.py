@@ -85,7 +85,7 @@ def test_a_run_gets_the_journeys_of_dependents_and_the_services_that_they_name(s
     shop.depends_on.add(api)
     services.save(with_effect(service="db", sql="select 1") | {"monitor": "1m"}, shop, "ada")
     experiment = factories.experiment(orders, watch=["api"]).current.to_engine()
-    found = surroundings.of_run(experiment, orders.to_engine(), orders)
+    found = surroundings.services_for_run(experiment, orders.to_engine(), orders)
     assert [(s.name, len(s.journeys)) for s in found.others] == [("shop", 1), ("db", 0)]
     assert [s.name for s in found.watched] == ["api"]
 

@@ -49,7 +49,7 @@ def test_what_a_fault_reaches_belongs_to_its_run(stack: Stack, service, fault, f
     stack.check(5, **failing)
     stack.check()
     assert (alerts(), lost_uptime()) == ([], set())
-    assert story.period(timezone.now() - timedelta(days=1), timezone.now()) == (1.0, 0)
+    assert story.summarize_period(timezone.now() - timedelta(days=1), timezone.now()) == (1.0, 0)
 
 
 @pytest.mark.slow

@@ -47,7 +47,7 @@ def test_lines_fit_their_data_and_have_gaps_instead_of_zeros(stack, admin_client
     sample(stack, 60, None)
     sample(stack, 5, Slot(300, restarts=1))
     sample(stack, 60, Slot(300, 250, 1))
-    series = charts.of_period(stack.services["shop"], period)
+    series = charts.series_for_period(stack.services["shop"], period)
     assert (series["start"], series["width"]) == (pytest.approx(began.timestamp(), abs=61), 10)
     own, other = series["nodes"].values()
     assert (values(own["cpu"]), values(own["memory"])) == ([0.5, None, 0.25], [100, None, 300])
@@ -110,7 +110,7 @@ def test_an_incident_keeps_the_minutes_before_it_when_their_buckets_are_deleted(
     stack.check(1)
     assert set(NodeBucket.objects.values_list("span", flat=True)) == {Bucket.Span.HOUR}
     incident = Incident.objects.get()
-    assert values(charts.of_incident(incident)["nodes"]["shop1"]["memory"]) == [100, 900, None, 50]
+    assert values(charts.series_for_incident(incident)["nodes"]["shop1"]["memory"]) == [100, 900, None, 50]
     assert admin_client.get(f"/services/incidents/{incident.pk}/charts/").status_code == 200
 
 
@@ -120,7 +120,7 @@ def test_runs_in_the_period_are_marked(stack):
     Run.objects.update(started_at=stack.now)
     sample(stack, 20, None)
     shop = stack.services["shop"]
-    (mark,) = marks.runs(shop, charts.of_period(shop, "day"))
+    (mark,) = marks.run_marks(shop, charts.series_for_period(shop, "day"))
     assert (mark.id, mark.name, round(mark.end - mark.start)) == (run.pk, "fault on shop", 20)
 
 
@@ -129,7 +129,7 @@ def test_a_run_is_marked_on_a_service_that_fails_with_its_target(stack):
     Run.objects.update(started_at=stack.now)
     stack.check(5, cache1="timeout", shop1="errors", shop2="errors")
     shop = stack.services["shop"]
-    assert [mark.id for mark in marks.runs(shop, charts.of_period(shop, "day"))] == [run.pk]
+    assert [mark.id for mark in marks.run_marks(shop, charts.series_for_period(shop, "day"))] == [run.pk]
 
 
 def test_the_list_of_nodes_has_their_current_figures(stack, admin_client):

@@ -9,7 +9,7 @@ from engine.drivers.docker import stops
 from engine.drivers.docker.nodes import PROJECT, Containers
 from engine.inspection import probe_for
 from engine.probes.checks.node_checks import CheckedSession
-from engine.target import Node, nowhere
+from engine.target import Node, placeholder_address
 from tests.support.hosts.docker_engine import DockerEngine, docker_engine
 
 __all__ = ["docker_engine"]
@@ -40,6 +40,6 @@ def test_the_container_that_compose_prepares_as_a_replacement_is_no_node(docker_
 
 
 def test_a_database_without_an_address_is_not_running():
-    node = Node("db-1", nowhere("db-1", 5432), kind="postgres")
+    node = Node("db-1", placeholder_address("db-1", 5432), kind="postgres")
     reading = asyncio.run(CheckedSession(probe_for("postgres"), node, 2).look())
     assert reading.error.endswith("not running, or not on a network")

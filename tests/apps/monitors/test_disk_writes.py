@@ -70,7 +70,7 @@ def test_uptime_finds_the_buckets_of_a_service_by_the_whole_index():
 
 def test_a_teams_condition_does_not_multiply_the_lookups_of_one_services_buckets():
     target, now = factories.target(), timezone.now()
-    own = rollup.between(3600, now - timedelta(days=1), now) & Q(target=target)
+    own = rollup.buckets_between(3600, now - timedelta(days=1), now) & Q(target=target)
     Bucket.objects.create(target=target, span=3600, start=rollup.floor(now, 3600))
     for team, count in ((None, 1), (12345, 0)):
         places = frozenset([visibility.Place(team)])
@@ -103,5 +103,5 @@ def test_the_buckets_of_a_period_leave_out_its_first_moment():
     for minute in range(5):
         Bucket.objects.create(target=target, span=60, start=noon + timedelta(minutes=minute), up=minute)
     for late in (timedelta(), timedelta(seconds=59)):
-        period = rollup.between(60, noon + late, noon + timedelta(minutes=3) + late)
+        period = rollup.buckets_between(60, noon + late, noon + timedelta(minutes=3) + late)
         assert [bucket.up for bucket in Bucket.objects.filter(period)] == [1, 2, 3]

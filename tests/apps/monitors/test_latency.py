@@ -33,7 +33,7 @@ def test_quantiles_are_those_of_all_checks_to_a_tenth(admin_client: Client) -> N
     ]
     rollup.store(reversed(checks))
     with patch.object(timezone, "now", return_value=NOW):
-        day = series.of_period(target, "day")
+        day = series.series_for_period(target, "day")
     assert day["median"] == pytest.approx(np.quantile(times, 0.5), rel=0.1)
     assert day["p99"] == pytest.approx(np.quantile(times, 0.99), rel=0.1)
     page = admin_client.get(f"/services/{target.pk}/latency/?period=year").content.decode()

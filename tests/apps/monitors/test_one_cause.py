@@ -51,7 +51,7 @@ def test_a_dependency_and_its_dependents_are_one_incident(stack: Stack, admin_cl
     assert len(story.open_incidents()) == 1
     stack.check()
     assert told() == ["cache is down", "cache is up again"]
-    assert story.period(stack.now - timedelta(days=1), stack.now).incidents == 1
+    assert story.summarize_period(stack.now - timedelta(days=1), stack.now).incidents == 1
 
 
 def test_a_stack_that_is_stopped_from_the_top_is_one_incident(stack: Stack, admin_client):

@@ -103,7 +103,7 @@ def test_any_message_fits_any_length_and_keeps_its_link() -> None:
     for dialect in {markup.TEXT, markup.HTML, *markup.DIALECTS.values()}:
         for room, title_room in ((160, 0), (240, 64), (1000, 250), (2000, 0)):
             entries = [Entry(text(60), text(200), f"{BOARD}/1/") for _ in range(chance.choice((1, 1, 5)))]
-            title, body = Message("x" + text(200), entries).fitted(
+            title, body = Message("x" + text(200), entries).fit_to_limits(
                 dialect, lambda *parts, room=room: size("".join(parts)) <= room, title_room
             )
             assert size(title + body) <= room

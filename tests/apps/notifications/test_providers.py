@@ -101,7 +101,7 @@ def test_a_mail_password_is_kept_only_for_its_server(admin_client: Client) -> No
     assert {letter["to"] for letter in server.letters} == {"a+x@example.com", "b@example.com"}
     for change in ({"username": "c@example.com", "password": password}, {"recipients": "d@example.com"}):
         assert admin_client.put(path, change, JSON).status_code == 200
-    (service,) = addresses.services(Route.objects.get().revealed_url())
+    (service,) = addresses.parse_services(Route.objects.get().revealed_url())
     assert (service.user, service.password, service.port) == ("c@example.com", password, server.port)
     assert "Enter the password" in admin_client.put(path, {"server": "localhost:2525"}, JSON).text
     admin_client.put(path, {"url": "http://127.0.0.1:9/hook"}, JSON)

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from apps.reports._evidence import excerpt
+from apps.reports._evidence import main_excerpt
 from tests.engine.assessment.findings.test_causes import logged
 from tests.support.records.ordinary_runs import record
 
@@ -16,7 +16,7 @@ def shown(log: str, service: str = "shop") -> str | None:
     run = record("cut")  # of the calls from shop to redis
     (fault,) = run.result.faults
     rows = logged(log, service=service, fault=fault.id, at=fault.injected_at + 1)
-    entry = excerpt(replace(run.result, measurements={"logs": rows}), run)
+    entry = main_excerpt(replace(run.result, measurements={"logs": rows}), run)
     return entry and entry.title
 
 
@@ -38,5 +38,5 @@ def test_a_service_that_is_no_known_caller_must_name_the_dependency() -> None:
 
 def test_a_reader_gets_no_line_that_only_the_whole_record_has() -> None:
     run = record("kill")
-    assert excerpt(run.result, run)
-    assert not excerpt(replace(run.result, measurements={}), run)
+    assert main_excerpt(run.result, run)
+    assert not main_excerpt(replace(run.result, measurements={}), run)

@@ -9,7 +9,7 @@ from django.test import Client
 from apps.reports import contents, services
 from apps.reports.files import exports
 from apps.reports.page.statuses import DOWN, PARTLY, Span
-from apps.reports.page.timeline import Row, _note
+from apps.reports.page.timeline import Row, _row_note
 from apps.runs.models import Run
 from apps.targets.pages import colors
 from engine.judge.result import Cause, Fault, Operations, Outage, Recovery, Result, Users
@@ -121,7 +121,7 @@ def test_the_timeline_lists_the_node_of_another_service_only_if_it_differs_from_
 def test_a_service_whose_nodes_are_down_is_not_called_slower() -> None:
     row = Row("service", "orders", [Span(PARTLY, 0.0, 20.0)], Recovery(probe="orders"))
     result = replace(FAILED, target="orders")
-    assert (_note(row, result), _note(row, replace(result, nodes=()))) == ("partly down", "slower")
+    assert (_row_note(row, result), _row_note(row, replace(result, nodes=()))) == ("partly down", "slower")
 
 
 @pytest.mark.parametrize(
@@ -145,7 +145,7 @@ def test_errors_get_one_figure_and_a_longer_time_says_what_it_includes(
     )
     result = replace(FAILED, users=users, started=True)
 
-    assert _note(Row("users", "Users", [Span(DOWN, 4.9, 20.9)], recovery), result) == note
+    assert _row_note(Row("users", "Users", [Span(DOWN, 4.9, 20.9)], recovery), result) == note
     assert tiles(result)["recovery"].notes[0].startswith("from the fault to the first good answer")
 
 

@@ -151,7 +151,7 @@ def test_the_pdf_begins_with_the_same_figures(name: str, tmp_path: Path, admin_c
     read = subprocess.run(["pdftotext", "-l", "1", "-", "-"], input=pdf, capture_output=True, check=True)
     top = words(read.stdout.decode()).partition("Timeline")[0]
     verdict, _, *figures = RUNS[name]
-    assert [part for part in (text.shown(verdict), *figures) if part not in top] == []
+    assert [part for part in (text.display_word(verdict), *figures) if part not in top] == []
 
 
 @pytest.mark.slow

@@ -44,5 +44,5 @@ def test_the_settings_of_another_team_are_hidden(runs, as_blue):
 
 def test_a_fix_quotes_settings_only_to_those_who_see_the_store():
     stored = {"kind": "lost-writes", "service": "db", "dependency": "db", "text": "", "fix": "now `off`"}
-    assert _private.of_finding(stored, {"shop", "db"}, sees_all=True)["fix"] == stored["fix"]
-    assert _private.of_finding(stored, {"shop"}, sees_all=False)["fix"].startswith("Check that db")
+    assert _private.redact_finding(stored, {"shop", "db"}, sees_all=True)["fix"] == stored["fix"]
+    assert _private.redact_finding(stored, {"shop"}, sees_all=False)["fix"].startswith("Check that db")

@@ -41,7 +41,7 @@ def ran(experiment, *times, **row):
 
 
 def week():
-    return _changes.between(timezone.now() - 7 * DAY, timezone.now())
+    return _changes.changes_between(timezone.now() - 7 * DAY, timezone.now())
 
 
 def told():
@@ -60,9 +60,9 @@ def test_a_change_is_told_once_and_stands_with_its_version_until_it_is_fixed(exp
     assert told() == [(True, "recovery time rose from 1.20 s to 11.0 s")]
     (change,) = week().changes
     assert (change.version, change.at, change.run) == ("2.8", first.created_at, later.pk)
-    assert _changes.of_run(first).worse
-    assert _changes.of_run(later) is None
-    assert not _changes.of_run(ran(experiment, 1.3)).worse
+    assert _changes.change_brought_by(first).worse
+    assert _changes.change_brought_by(later) is None
+    assert not _changes.change_brought_by(ran(experiment, 1.3)).worse
     assert told() == [(False, "recovery time fell from 11.0 s to 1.30 s")]
 
 
@@ -202,6 +202,6 @@ def test_fewer_than_1_in_50_steady_experiments_is_called_worse_after_four_weeks(
             Figures(run=run, **metrics.measured(run, Result.from_dict(run.result))) for run in runs
         )
     _changes.compare_pending()
-    found = _changes.between(now - 28 * DAY, now)
+    found = _changes.changes_between(now - 28 * DAY, now)
     assert found.compared == len(draws)
     assert sum(change.worse for change in found.changes) < len(draws) / 50

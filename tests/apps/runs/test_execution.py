@@ -297,7 +297,7 @@ def test_a_frozen_worker_loses_its_run_and_what_it_holds(worker: psutil.Process)
     worker.suspend()
     until(lambda: worker.status() == psutil.STATUS_STOPPED)
     assert services.reap() == 1
-    until(lambda: not marked.alive(worker))
+    until(lambda: not marked.is_alive(worker))
 
 
 def test_a_run_waits_while_another_process_holds_its_service(state: Path) -> None:

@@ -146,7 +146,7 @@ def verify_fix(team):
 def verify_fix_of_a_run(team):
     row = stored_assessments.finished(team.shop, None).findings.get()
     Finding.objects.update(experiment=team.experiment)
-    sources.of(row)
+    sources.load_sources(row)
     row.sources.update(experiment=team.experiment, is_assessment=False)
     team.client.post(f"/api/v1/findings/{row.pk}/verify")
 

@@ -84,7 +84,7 @@ def alerted(scene: Scene, labels: dict[str, str]):
         note = {"level": "warn", "text": f"Alert {one['name']} fired", "alerting": {**one, "state": "firing"}}
         run.events.create(n=n, at=9, kind="note", data=note)
     run.events.create(n=3, at=20, kind="verdict", data={"verdict": "violated", "headline": line})
-    outcomes.announce(run.pk)
+    outcomes.announce_verdict(run.pk)
     return run
 
 

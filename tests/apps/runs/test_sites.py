@@ -128,10 +128,10 @@ def tick_at(settings: Any, tmp_path: Path) -> Callable[[str], Path]:
 def test_a_halt_of_one_host_holds_on_all_until_any_of_them_resumes(tick_at: Callable[[str], Path]) -> None:
     tick_at("a")
     services.halt("too hot", "ada")
-    assert [files.halted(tick_at(site)).reason for site in "bca"] == ["too hot"] * 3
+    assert [files.current_halt(tick_at(site)).reason for site in "bca"] == ["too hot"] * 3
     tick_at("b")
     assert services.resume("bob")
-    assert [files.halted(tick_at(site)) for site in "acb"] == [None] * 3
+    assert [files.current_halt(tick_at(site)) for site in "acb"] == [None] * 3
     assert Halt.objects.get().lifted_by == "bob"
 
 
@@ -140,16 +140,16 @@ def test_a_halt_holds_that_comes_before_its_host_knows_of_a_resume(tick_at: Call
     services.halt("first", "ada")
     Halt.objects.update(lifted_at=timezone.now())
     services.halt("second", "ada")
-    assert [files.halted(tick_at(site)).reason for site in "ab"] == ["second"] * 2
+    assert [files.current_halt(tick_at(site)).reason for site in "ab"] == ["second"] * 2
 
 
 def test_the_engine_alone_resumes_where_it_has_halted(tick_at: Callable[[str], Path]) -> None:
     files.halt(tick_at("a"), "ada", "too hot")
     first = tick_at("a")
     files.resume(tick_at("b"))
-    assert files.halted(tick_at("b"))
+    assert files.current_halt(tick_at("b"))
     files.resume(first)
-    assert [files.halted(tick_at(site)) for site in "ab"] == [None] * 2
+    assert [files.current_halt(tick_at(site)) for site in "ab"] == [None] * 2
 
 
 def test_processes_of_one_host_are_never_looked_for_on_another(

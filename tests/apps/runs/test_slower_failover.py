@@ -32,7 +32,7 @@ def failed_over(experiment, routing, failover=1.5, *, lost=0, at_least=None, ver
         stored["doubt"] = BUSY
         stored["recovery"] |= {"in_doubt": True, "at_least": at_least or None}
     run = ran(experiment, 0, result=stored, verdict=verdict, target_version=version)
-    _notices.ended(run, stored)
+    _notices.notify_of_end(run, stored)
     return run
 
 
@@ -100,7 +100,7 @@ def test_the_last_write_may_or_may_not_be_lost(experiment, lost, is_worse):
 def test_a_version_is_named_only_if_it_changed(experiment, versions, named):
     failed_over(experiment, 1.2, version=versions[0])
     slow = failed_over(experiment, 13.2, version=versions[1])
-    assert changes.of_run(slow).version == named
+    assert changes.change_brought_by(slow).version == named
     assert ("with version" in Notice.objects.last().text) is bool(named)
     assert [mark.text for mark in trend.marks(trend.points(Figures.objects.all()))] == [named] * bool(named)
 

@@ -24,7 +24,7 @@ def killed(experiment, total, after_rollback, verdict="violated", **more):
     stored = result(total, verdict=verdict, ending="finished", **more)
     stored["recovery"]["time_to_recover_from_healed"] = after_rollback
     run = ran(experiment, 0, result=stored, verdict=verdict)
-    _notices.ended(run, stored)
+    _notices.notify_of_end(run, stored)
     return run
 
 
@@ -114,4 +114,4 @@ def test_records_that_a_journey_now_loses_are_worse(experiment):
         effect |= {"times": 1, "verdict": "violated", "headline": ""}
         journey = JourneyResult("vote", "", (), 125, 125, 1.0, None, None).to_dict() | {"effects": [effect]}
         run = ran(experiment, 0, result=result(12, journeys=[journey]))
-    assert changes.of_run(run).text == "lost or repeated records rose from 0 to 40"
+    assert changes.change_brought_by(run).text == "lost or repeated records rose from 0 to 40"

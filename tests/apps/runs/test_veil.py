@@ -277,7 +277,7 @@ def test_the_destination_of_a_fault_is_hidden_wherever_the_fault_is_listed(
     scene: Scene, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     run = factories.run(scene.experiment, state="done")
-    named = involved.of_run(run.target_document, {}, run.directory, ["shop"])
+    named = involved.involved_in_run(run.target_document, {}, run.directory, ["shop"])
     Run.objects.filter(pk=run.pk).update(involved=named)
     fault = {"node": "n1", "state": "stuck", "line": "reset from n1 to shop", "text": "calls to shop wait"}
     run.injections.create(step="f0", **fault)

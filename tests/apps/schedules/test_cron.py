@@ -15,7 +15,7 @@ def at(text: str) -> datetime:
 
 
 def times(line: str, start: str, end: str, zone: str = BERLIN) -> list[str]:
-    return [f"{t:%m-%d %H:%M}" for t in cron.between(line, zone, at(start), at(end)).times]
+    return [f"{t:%m-%d %H:%M}" for t in cron.times_between(line, zone, at(start), at(end)).times]
 
 
 def test_a_time_that_clocks_skip_fires_once_when_they_have() -> None:
@@ -35,7 +35,7 @@ def test_a_look_inside_the_repeated_hour_does_not_fire_again() -> None:
 
 @pytest.mark.parametrize("day", ["2026-03-29", "2026-10-25"])
 def test_every_ten_minutes_goes_on_through_both_changes(day: str) -> None:
-    fire_times = cron.between("*/10 * * * *", BERLIN, at(f"{day} 00:00"), at(f"{day} 04:00")).times
+    fire_times = cron.times_between("*/10 * * * *", BERLIN, at(f"{day} 00:00"), at(f"{day} 04:00")).times
     assert len(fire_times) == 24
     assert {b - a for a, b in pairwise(fire_times)} == {timedelta(minutes=10)}
 
@@ -43,26 +43,26 @@ def test_every_ten_minutes_goes_on_through_both_changes(day: str) -> None:
 def test_looking_piece_by_piece_finds_the_same_as_looking_once() -> None:
     start, end = at("2026-10-24 22:00"), at("2026-10-25 06:00")
     for line in ("*/20 * * * *", "5 * * * *", "15,45 1-3 * * *", "30 2 * * *"):
-        whole = list(cron.between(line, BERLIN, start, end).times)
+        whole = list(cron.times_between(line, BERLIN, start, end).times)
         pieces: list[datetime] = []
         moment = start
         while moment < end:
             after = moment + timedelta(minutes=7)
-            pieces += cron.between(line, BERLIN, moment, min(after, end)).times
+            pieces += cron.times_between(line, BERLIN, moment, min(after, end)).times
             moment = after
         assert pieces == whole, line
 
 
 @pytest.mark.slow
 def test_a_year_away_is_bounded_work_and_says_so() -> None:
-    missed = cron.between("* * * * *", "UTC", at("2025-01-01 00:00"), at("2026-01-01 00:00"))
+    missed = cron.times_between("* * * * *", "UTC", at("2025-01-01 00:00"), at("2026-01-01 00:00"))
     assert len(missed.times) == cron.MAX_LISTED
     assert missed.more
     assert missed.times[-1] == at("2026-01-01 00:00")
 
 
 def test_a_week_away_from_a_daily_line_is_told_in_full() -> None:
-    missed = cron.between("0 3 * * *", "UTC", at("2026-01-01 03:00"), at("2026-01-08 03:00"))
+    missed = cron.times_between("0 3 * * *", "UTC", at("2026-01-01 03:00"), at("2026-01-08 03:00"))
     assert (len(missed.times), missed.more) == (7, False)
 
 
@@ -110,8 +110,8 @@ def test_a_step_begins_again_each_hour() -> None:
     ("nickname", "line"), [("@daily", "0 0 * * *"), ("@Hourly ", "0 * * * *"), ("@weekly", "0 0 * * 0")]
 )
 def test_a_nickname_stands_for_five_fields(nickname: str, line: str) -> None:
-    assert cron.fields(nickname) == line
-    cron.check(cron.fields(nickname), "UTC")
+    assert cron.to_cron_line(nickname) == line
+    cron.check(cron.to_cron_line(nickname), "UTC")
 
 
 @pytest.mark.parametrize(
@@ -132,10 +132,10 @@ def test_a_nickname_stands_for_five_fields(nickname: str, line: str) -> None:
     ],
 )
 def test_plain_words_are_understood(phrase: str, fires: list[str]) -> None:
-    line = cron.fields(phrase)
+    line = cron.to_cron_line(phrase)
     cron.check(line, "UTC")
-    assert cron.fields(line) == line != cron.words(line)
-    assert [f"{time:%m-%d %H:%M}" for time in cron.following(line, "UTC", at("2027-01-01"), 2)] == fires
+    assert cron.to_cron_line(line) == line != cron.words(line)
+    assert [f"{time:%m-%d %H:%M}" for time in cron.next_times(line, "UTC", at("2027-01-01"), 2)] == fires
 
 
 @pytest.mark.parametrize(
@@ -155,7 +155,7 @@ def test_plain_words_are_understood(phrase: str, fires: list[str]) -> None:
 )
 def test_words_are_never_understood_in_part(phrase: str) -> None:
     with pytest.raises(BadInput):
-        cron.check(cron.fields(phrase), "UTC")
+        cron.check(cron.to_cron_line(phrase), "UTC")
 
 
 @pytest.mark.parametrize(
@@ -188,7 +188,7 @@ def test_words_are_never_understood_in_part(phrase: str) -> None:
     ],
 )
 def test_parts_of_the_day_and_ranges_mean_what_people_mean(typed: str, line: str) -> None:
-    assert cron.fields(typed) == line
+    assert cron.to_cron_line(typed) == line
     cron.check(line, "UTC")
 
 
@@ -220,17 +220,17 @@ def test_parts_of_the_day_and_ranges_mean_what_people_mean(typed: str, line: str
 )
 def test_unclear_words_are_refused_with_the_reason(typed: str, says: str) -> None:
     with pytest.raises(BadInput, match=says):
-        cron.check(cron.fields(typed), "UTC")
+        cron.check(cron.to_cron_line(typed), "UTC")
 
 
 def test_an_interval_stays_the_same_when_clocks_change() -> None:
-    fires = cron.following(cron.fields("every 5 hours"), BERLIN, at("2026-10-24"), 12)
+    fires = cron.next_times(cron.to_cron_line("every 5 hours"), BERLIN, at("2026-10-24"), 12)
     assert {later - time for time, later in pairwise(fires)} == {timedelta(hours=5)}
 
 
 def test_an_interval_of_days_keeps_to_local_midnight_when_clocks_change() -> None:
     start = datetime(2027, 3, 5, tzinfo=UTC)
-    times = cron.following(cron.fields("every 3 days"), "America/New_York", start)
+    times = cron.next_times(cron.to_cron_line("every 3 days"), "America/New_York", start)
     local = [time.astimezone(ZoneInfo("America/New_York")) for time in times]
     assert [f"{time:%d %H:%M}" for time in local] == [
         "06 00:00",

@@ -23,7 +23,7 @@ MONDAY = datetime(2026, 12, 21, tzinfo=UTC)
     ],
 )
 def test_a_window_holds_on_its_days_and_hours(text: str, hour: int, holds: bool) -> None:
-    window = hours.window(text)
+    window = hours.parse_window(text)
     assert window
     assert window.holds(MONDAY + timedelta(hours=hour)) is holds
 
@@ -31,4 +31,4 @@ def test_a_window_holds_on_its_days_and_hours(text: str, hour: int, holds: bool)
 @pytest.mark.parametrize("text", ["9-17", "Mon-Fri", "Mon-Fri 25:00-26:00", "Montag 09:00-17:00"])
 def test_a_window_that_is_none_is_refused(text: str) -> None:
     with pytest.raises(BadInput, match="Mon-Fri 09:00-17:00"):
-        hours.window(text)
+        hours.parse_window(text)

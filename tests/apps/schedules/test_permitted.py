@@ -27,12 +27,12 @@ MONDAY = datetime(2026, 12, 21, tzinfo=UTC)
 )
 def test_lines_as_people_write_them(line: str, first: str, words: str) -> None:
     cron.check(line, "UTC")
-    assert f"{cron.following(line, 'UTC', MONDAY)[0]:%Y-%m-%d %H:%M}" == first
+    assert f"{cron.next_times(line, 'UTC', MONDAY)[0]:%Y-%m-%d %H:%M}" == first
     assert words in cron.words(line)
 
 
 def test_a_single_time_comes_once_in_its_zone() -> None:
-    assert cron.following("2026-12-24 03:00", "Asia/Tokyo", MONDAY) == [
+    assert cron.next_times("2026-12-24 03:00", "Asia/Tokyo", MONDAY) == [
         datetime(2026, 12, 23, 18, 0, tzinfo=UTC)
     ]
 

@@ -34,7 +34,7 @@ def send(admin_client: Client, answering: str) -> Send:
             ("web", answering, ("db", "db-2")),
         )
     ]
-    table = DiscoveryForm.offering(discovery.offers(found))
+    table = DiscoveryForm.from_offers(discovery.offers(found))
     fields = {"found": table.signed, **{field.name: field.value() or "" for field in table}}
     return lambda changes: admin_client.post(ADD, fields | changes)
 

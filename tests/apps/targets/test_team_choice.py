@@ -46,7 +46,7 @@ def add_with_a_choice(client: Client, url: str, fields: dict[str, object]) -> st
 def table_of(address: str) -> dict[str, object]:
     found = Discovered(Service("labels", (Node("labels", address),), "tcp"), "Processes", "labels")
     return {
-        "found": DiscoveryForm.offering(discovery.offers([found])).signed,
+        "found": DiscoveryForm.from_offers(discovery.offers([found])).signed,
         "add-0": "on",
         "name-0": "labels",
     }

@@ -20,14 +20,14 @@ PLAIN = {
 
 
 def test_the_missing_flags_are_those_of_the_documented_command(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(kernel_attributes, "holds", lambda capability: False)
+    monkeypatch.setattr(kernel_attributes, "has_capability", lambda capability: False)
     missing = container.missing_flags(PLAIN)
     assert missing == list(container_flags.PRESSURE)
     assert " ".join(missing) in " ".join(documented())
 
 
 def test_a_fault_names_only_the_flags_that_it_lacks(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("engine.drivers.docker.engine.about", lambda url: ({}, ""))
+    monkeypatch.setattr("engine.drivers.docker.engine.cached_info", lambda url: ({}, ""))
     monkeypatch.setenv(container_flags.MISSING, "--cap-add NET_ADMIN,--cgroupns host")
     assert networks.why_not_change().endswith("container with --cap-add NET_ADMIN.")
     assert Docker("web").why_not_offered(Contained).endswith("with --cap-add NET_ADMIN --cgroupns host.")

@@ -37,7 +37,7 @@ def test_each_missing_part_names_the_full_image(monkeypatch: pytest.MonkeyPatch)
         extras.require("record")
     with pytest.raises(Refused, match=r"Can't create PDF.*small image.*ends in -full"):
         pdf.as_pdf({})
-    assert doctor_command._missing()["extra record"] == venv.FULL_IMAGE
+    assert doctor_command._missing_parts()["extra record"] == venv.FULL_IMAGE
 
 
 def test_the_compose_file_of_a_laptop_grants_what_the_documented_command_does() -> None:

@@ -4,7 +4,7 @@ import pytest
 
 from engine.alerts import Scope, Subject, labels
 
-WEB = Subject.of(
+WEB = Subject.from_service(
     {
         "name": "web",
         "selector": {"kubernetes": {"workload": "deployment/front", "namespace": "shop", "container": "app"}},

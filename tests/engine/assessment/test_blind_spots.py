@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.run.injection.call_sweep.texts import UsualTexts
 from engine.wire.http_body import Response
 from tests.support.records.traced import GOOD, plan_with_calls, traced_run
@@ -15,7 +15,7 @@ TEXT = "The capital of France is Paris."
 
 
 def reported(cells, **more):
-    return report(PLAN, [traced_run(PLAN, cells, **more)])
+    return build_report(PLAN, [traced_run(PLAN, cells, **more)])
 
 
 def state_of(whole, kind):

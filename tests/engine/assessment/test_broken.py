@@ -8,7 +8,7 @@ from engine.assessment import Step, Try
 from engine.assessment.plan_parts import CHECK
 from engine.assessment.plan_tuning.pace import Pacing
 from engine.assessment.progress import course
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.judge.result import Outage, Recovery, Stopped
 from engine.judge.result_parts.journey_result import OwnLoad, RequestCost
 from tests.engine.assessment.test_course import DB, REFUSED, WORKS, driven, small_plan
@@ -90,7 +90,7 @@ def test_a_recorded_page_that_grows_lowers_the_rate_and_restarts_nothing():
     assert (check.step.key, check.step.document["pace"]) == (CHECK, {"measure": True})
     assert (again.step.key, again.step.document["pace"]) == ("front -> store", {"max_rate": "0.73/s"})
     assert "since GET /names now takes" in again.text
-    found = report(plan, tries)
+    found = build_report(plan, tries)
     assert (found.findings, found.unconfirmed) == ((), ())
 
 

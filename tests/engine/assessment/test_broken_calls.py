@@ -6,7 +6,7 @@ import pytest
 
 from engine.assessment.progress import course
 from engine.assessment.reports import baseline
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.judge.result_parts.call_result import DeadConnections
 from engine.judge.result_parts.journey_result import OwnLoad
 from engine.target import Node
@@ -22,7 +22,7 @@ def ask(dependency, taken):
 
 
 def texts(plan, tries):
-    return [f"{finding.kind}: {finding.text}" for finding in report(plan, tries).findings]
+    return [f"{finding.kind}: {finding.text}" for finding in build_report(plan, tries).findings]
 
 
 def test_one_failed_request_after_an_idle_reset_counts_if_a_second_run_agrees():
@@ -69,27 +69,27 @@ def test_a_sound_caller_is_done_after_one_run(dependency, question, taken):
     plan, tries = ask(dependency, {question: taken})
     assert not texts(plan, tries)
     assert course.next_action(plan, tries[:1]).kind == course.DONE
-    assert report(plan, tries[:1]).complete
+    assert build_report(plan, tries[:1]).complete
 
 
 def test_a_checked_pool_closes_its_finding_although_it_waits_on_silent_connections():
     reset = Taken(6, ["order"], until=0.2, blind=True, connections_hit=1)
-    weak = report(*ask("db", {"idle-reset": reset, "half-open": WAITING}))
-    fixed = report(*ask("db", {"idle-reset": Taken(6), "half-open": WAITING}))
-    compared = baseline.compared(fixed, weak)
+    weak = build_report(*ask("db", {"idle-reset": reset, "half-open": WAITING}))
+    fixed = build_report(*ask("db", {"idle-reset": Taken(6), "half-open": WAITING}))
+    compared = baseline.compare_with_baseline(fixed, weak)
     assert [each.key for each in compared.fixed] == ["stale-connection:api:db:after-reset"]
     assert [(each.key, each.new) for each in compared.findings] == [
         ("stale-connection:api:db:after-silence", False)
     ]
     of_release = replace(weak, findings=(replace(weak.findings[0], key="stale-connection:api:db"),))
-    assert not any(each.new for each in baseline.compared(weak, of_release).findings)
+    assert not any(each.new for each in baseline.compare_with_baseline(weak, of_release).findings)
 
 
 def test_no_step_asks_to_confirm_stale_connections_after_that_question_was_asked():
     plan = replace(shop_plan(), steps=(step("api", "db", ["idle-reset"]), step("db", "db", ["node-killed"])))
     load = OwnLoad(reset=("db",), failed_after_reset=8)
     tries = [replace(one, result=replace(one.result, own_load=load)) for one in assessed({}, plan)[1]]
-    assert [gap.reason for gap in report(plan, tries).not_tested if gap.question == "idle-reset"] == []
+    assert [gap.reason for gap in build_report(plan, tries).not_tested if gap.question == "idle-reset"] == []
 
 
 def test_an_endless_wait_that_a_hang_shows_too_is_a_missing_timeout():
@@ -113,5 +113,7 @@ def test_a_silent_connection_gets_the_fix_of_its_library_only_if_that_sends_ping
     plan, tries = ask("payments", {"half-open": WAITING})
     plan = replace(plan, services=tuple(replace(each, kind="tcp") for each in plan.services))
     calls = tuple(replace(each, client=client) for each in tries[0].result.calls)
-    (finding,) = report(plan, [replace(tries[0], result=replace(tries[0].result, calls=calls))]).findings
+    (finding,) = build_report(
+        plan, [replace(tries[0], result=replace(tries[0].result, calls=calls))]
+    ).findings
     assert fix in finding.fix

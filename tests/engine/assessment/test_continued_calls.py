@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from engine.assessment.call_question import continuing, steps
 from engine.assessment.plan_parts import EACH_CALL
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.target.disturbances import CALL_FAULTS, REQUEST_LOST, RESPONSE_LOST
 from tests.support.records.traced import CALLS, FAILED, plan_with_calls, traced_run
 
@@ -26,7 +26,7 @@ def with_other_call(run):
 
 
 def rest(*results, may_restart=True):
-    step = continuing.rest(STEP, results, may_restart=may_restart)
+    step = continuing.remaining_step(STEP, results, may_restart=may_restart)
     return step and {
         fault["fail-call"]["to"]: fault["fail-call"]["skip"] for fault in step.document["faults"]
     }
@@ -35,8 +35,8 @@ def rest(*results, may_restart=True):
 def test_the_other_dependencies_go_on_without_what_was_tried():
     assert rest(BROKEN.result) == {"payments": ["order: POST /charges: request-lost"]}
     assert rest(traced_run(PLAN, UNTRIED).result) is None  # the time ran out
-    verification = steps.narrowed(STEP, (), ["order: INSERT INTO orders: response-lost"])
-    assert continuing.rest(verification, [BROKEN.result], may_restart=True) is None
+    verification = steps.narrow_step(STEP, (), ["order: INSERT INTO orders: response-lost"])
+    assert continuing.remaining_step(verification, [BROKEN.result], may_restart=True) is None
 
 
 def test_the_same_dependency_goes_on_once_if_its_other_calls_survive_the_fault():
@@ -58,7 +58,8 @@ def with_classes(run):
 def test_untried_classes_get_one_fault_each_and_none_that_broke_the_application():
     results = [with_classes(BROKEN)] * continuing.MAX_RUNS
     (fault,) = (
-        each["fail-call"] for each in continuing.rest(STEP, results, may_restart=True).document["faults"]
+        each["fail-call"]
+        for each in continuing.remaining_step(STEP, results, may_restart=True).document["faults"]
     )
     assert (fault["to"], fault["one_per_group"]) == ("db", True)
     assert fault["skip"] == ["order: INSERT INTO orders: response-lost"]
@@ -71,7 +72,7 @@ def test_other_calls_with_the_name_of_one_that_broke_the_application_are_avoided
     result = with_other_call(BROKEN)
     untried = traced_run(PLAN, UNTRIED).result.traced_calls[0]
     result = replace(result, traced_calls=(*result.traced_calls, replace(untried, number=2)))
-    fault = continuing.rest(STEP, [result], may_restart=True).document["faults"][0]["fail-call"]
+    fault = continuing.remaining_step(STEP, [result], may_restart=True).document["faults"][0]["fail-call"]
     assert fault["avoid"] == [f"order: INSERT INTO orders #2: {name}" for name in CALL_FAULTS]
 
 
@@ -87,9 +88,9 @@ def test_untried_classes_go_on_after_the_time_ran_out_but_not_after_a_run_withou
 
 
 def test_later_assessments_remember_all_that_the_earlier_ones_have_tried():
-    second = continuing.beginning_with_untried(PLAN, PLAN, BROKEN.result.traced_calls)
+    second = continuing.put_tried_faults_last(PLAN, PLAN, BROKEN.result.traced_calls)
     calls = traced_run(PLAN, UNTRIED | {(INSERT, REQUEST_LOST): [{}]}).result.traced_calls
-    third = continuing.beginning_with_untried(PLAN, second, calls)
+    third = continuing.put_tried_faults_last(PLAN, second, calls)
     assert [fault["fail-call"]["last"] for fault in third.step(EACH_CALL).document["faults"]] == [
         ["order: INSERT INTO orders: response-lost", "order: INSERT INTO orders: request-lost"],
         ["order: POST /charges: request-lost"],
@@ -99,7 +100,7 @@ def test_later_assessments_remember_all_that_the_earlier_ones_have_tried():
 def test_the_report_has_one_table_of_both_runs():
     later = traced_run(PLAN, run="2", calls=CALLS[1:], only={(CHARGE, fault) for fault in CALL_FAULTS[1:]})
     arrows = tuple(replace(arrow, continues=True) for arrow in later.result.traced_arrows)
-    found = report(PLAN, [BROKEN, replace(later, result=replace(later.result, traced_arrows=arrows))])
+    found = build_report(PLAN, [BROKEN, replace(later, result=replace(later.result, traced_arrows=arrows))])
     results = {row.call: [each.result for each in row.results] for row in found.calls}
     assert results == {INSERT: ["left-out", "no-reconnect", "left-out", "left-out"], CHARGE: ["handled"] * 4}
     assert [finding.key for finding in found.findings] == ["no-reconnect:api:db"]

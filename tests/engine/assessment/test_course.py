@@ -11,9 +11,9 @@ from engine.assessment.coverage.table import Table
 from engine.assessment.plan_parts import CHECK
 from engine.assessment.progress import course
 from engine.assessment.progress.course_record import Record
-from engine.assessment.progress.question_answers import answers
+from engine.assessment.progress.question_answers import reasons_unanswered
 from engine.assessment.reports import baseline
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.judge.result import FailedStart, Gap, Outage, Recovery, Result
 from engine.records.verdict import Judgement, Verdict
 from tests.support.records.assessed import BOTH, Changes, Taken, shop_plan, step, tried
@@ -152,7 +152,7 @@ def test_after_a_restart_that_mends_it_each_question_is_asked_that_can_show_some
     keys, tries = driven(plan, changes)
     assert keys == [DB, RESTART, CHECK, f"{DB}#hanging", "db#node-killed"]
     assert set(left_out(plan, tries)) == {"db idle-reset", "db restart"}
-    found = report(plan, tries)
+    found = build_report(plan, tries)
     assert ([each.kind for each in found.defects], found.complete) == (["crash", "no-timeout"], True)
 
 
@@ -221,7 +221,7 @@ def test_a_stalled_fault_is_repeated_three_times_at_most() -> None:
     keys, tries = driven(small_plan(), answer=stall_last)
     assert keys == [DB, f"{DB}#down", f"{DB}#down", CACHE]
     assert left_out(small_plan(), tries) == {"db down": "This machine stalled for 2.00 s of the fault."}
-    assert report(small_plan(), tries).verdict is Verdict.UNKNOWN
+    assert build_report(small_plan(), tries).verdict is Verdict.UNKNOWN
 
 
 def test_a_fault_that_a_stall_cut_short_or_left_without_calls_is_repeated() -> None:
@@ -270,25 +270,26 @@ def test_the_cause_of_an_untested_fault_decides_and_its_words_only_without_one(
 def test_only_a_question_whose_fault_hits_nothing_may_stay_without_an_answer() -> None:
     plan = small_plan()
     _, tries = driven(plan, {f"{DB}#down": Taken(untested="hit 0 connections")})
-    assert report(plan, tries).verdict is Verdict.HELD
+    assert build_report(plan, tries).verdict is Verdict.HELD
     assert (
-        report(plan, [tried(plan, key, {}, key) for key in (DB, f"{CACHE}#slow")]).verdict is Verdict.UNKNOWN
+        build_report(plan, [tried(plan, key, {}, key) for key in (DB, f"{CACHE}#slow")]).verdict
+        is Verdict.UNKNOWN
     )
 
 
 def test_an_assessment_that_can_reach_no_dependency_does_not_pass() -> None:
     alone = replace(small_plan(), entry="api", steps=(step("api", "api", ["node-killed"]),))
     unable = replace(alone, not_tested=(NotTested("api", "db", "down", "db has no driver."),))
-    assert [report(plan, driven(plan)[1]).verdict for plan in (alone, unable)] == ["held", "unknown"]
+    assert [build_report(plan, driven(plan)[1]).verdict for plan in (alone, unable)] == ["held", "unknown"]
 
 
 def test_a_baseline_excuses_the_steps_that_its_finding_keeps_from_running() -> None:
     plan = small_plan(RESTART)
     plan = replace(plan, steps=(*plan.steps, step("db", "db", ["restart"])))
     keys, tries = driven(plan, STUCK, failing(1))
-    found = report(plan, tries)
+    found = build_report(plan, tries)
     assert "db" not in keys
-    assert (found.verdict, baseline.compared(found, found).verdict) == ("violated", "held")
+    assert (found.verdict, baseline.compare_with_baseline(found, found).verdict) == ("violated", "held")
 
 
 def test_a_check_that_begins_well_and_ends_broken_is_not_repeated_without_a_wait() -> None:
@@ -330,7 +331,7 @@ def test_an_assessment_whose_last_rollback_failed_does_not_pass() -> None:
         *others, last = result.faults
         return replace(result, faults=(*others, replace(last, state="stuck"))) if key == CACHE else result
 
-    assert report(small_plan(), driven(small_plan(), answer=stuck)[1]).verdict is Verdict.UNKNOWN
+    assert build_report(small_plan(), driven(small_plan(), answer=stuck)[1]).verdict is Verdict.UNKNOWN
 
 
 def test_requests_that_an_overloaded_host_has_spoiled_were_still_sent():
@@ -338,6 +339,6 @@ def test_requests_that_an_overloaded_host_has_spoiled_were_still_sent():
     result = tried(plan, key, {}, "1").result
     journeys = tuple(replace(j, faults=(replace(j.faults[0], impact="untested"),)) for j in result.journeys)
     spoiled = replace(result, journeys=journeys, doubt="this host was overloaded")
-    assert answers(plan.step(key), spoiled) == {
+    assert reasons_unanswered(plan.step(key), spoiled) == {
         "slow": "Can't tell what the fault did: this host was overloaded."
     }

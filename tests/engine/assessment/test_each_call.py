@@ -9,7 +9,7 @@ from engine.assessment.commands import verification
 from engine.assessment.plan_parts import EACH_CALL
 from engine.assessment.progress import course
 from engine.assessment.reports import baseline, formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.signs import reading
 from engine.errors import BadInput
 from engine.judge.calls.call_table import without_call_names
@@ -28,12 +28,12 @@ ENDLESS, LONG = Taken(33, ["order"], waiting=32.0), Taken(25, ["order"], timeout
 
 
 def findings(cells, **more):
-    found = report(PLAN, [traced_run(PLAN, cells, **more)]).findings
+    found = build_report(PLAN, [traced_run(PLAN, cells, **more)]).findings
     return [(finding.kind, finding.class_) for finding in found]
 
 
 def read_back(whole):
-    return baseline.parse(formats.as_json(whole).encode())
+    return baseline.parse_baseline(formats.as_json(whole).encode())
 
 
 @pytest.mark.parametrize(
@@ -64,7 +64,7 @@ def test_without_an_effect_a_retry_must_be_accepted_if_a_write_never_arrived():
 
 
 def test_tries_that_disagree_are_neither_a_finding_nor_clear():
-    whole = report(PLAN, [traced_run(PLAN, {LOST: [TWICE, TWICE, {}]})])
+    whole = build_report(PLAN, [traced_run(PLAN, {LOST: [TWICE, TWICE, {}]})])
     assert not whole.findings
     assert "Only some attempts showed duplicate-effect, on POST /charges" in [
         gap.reason for gap in whole.not_tested
@@ -98,7 +98,8 @@ def test_an_exit_explains_a_wait_that_the_time_limit_ended():
     assert findings(cut, exits=[{"at": 6.0, "status": 1, "how": "exited"}]) == [("crash", "defect")]
     assert not findings(cut)
     assert any(
-        "could not be verified" in gap.reason for gap in report(PLAN, [traced_run(PLAN, cut)]).not_tested
+        "could not be verified" in gap.reason
+        for gap in build_report(PLAN, [traced_run(PLAN, cut)]).not_tested
     )
 
 
@@ -108,18 +109,18 @@ def test_a_slow_shutdown_belongs_to_the_last_call_that_was_hit(back_at, expected
     end = max(each.ended for row in cells for each in row.results)
     run = traced_run(PLAN, exits=[{"at": end + 4, "status": 1, "back_at": back_at}])
     run.result.measurements["logs"] = logged(traceback(17, "OSError: reset"), at=end + 1, last_at=end + 1)
-    assert [(each.kind, each.location) for each in report(PLAN, [run]).findings] == expected
+    assert [(each.kind, each.location) for each in build_report(PLAN, [run]).findings] == expected
 
 
 def test_a_traceback_that_was_read_after_its_try_is_neither_quoted_nor_denied():
     run = traced_run(PLAN, {LOST: [{"missing": ["charged"]}] * 3})
     run.result.measurements["logs"] = logged(traceback(17, "OSError: reset"), at=99.0, last_at=99.0)
-    (found,) = report(PLAN, [run]).findings
+    (found,) = build_report(PLAN, [run]).findings
     assert (found.location, "unclear which belongs to this call" in found.missing) == (None, True)
 
 
 def test_an_exit_outside_of_all_tries_leaves_crash_open():
-    whole = report(PLAN, [traced_run(PLAN, exits=[{"at": 900.0, "status": 1}])])
+    whole = build_report(PLAN, [traced_run(PLAN, exits=[{"at": 900.0, "status": 1}])])
     assert {each.kind: each.state for each in whole.kinds}["crash"] == "not-tested"
     assert any("api exited" in gap.reason for gap in whole.not_tested)
 
@@ -133,12 +134,12 @@ def test_a_recycled_worker_is_no_crash():
     ("effect", "words"), [("stored in db", "was stored in db"), ("ledger", "was in ledger")]
 )
 def test_any_name_of_an_effect_fits_the_sentence(effect, words):
-    (found,) = report(PLAN, [traced_run(PLAN, {LOST: [{"repeated": {effect: 2}}] * 3})]).findings
+    (found,) = build_report(PLAN, [traced_run(PLAN, {LOST: [{"repeated": {effect: 2}}] * 3})]).findings
     assert f"{words} twice when" in found.text
 
 
 def test_a_finding_names_its_call_and_clear_names_what_it_covers():
-    whole = report(PLAN, [traced_run(PLAN, {LOST: [TWICE] * 3})])
+    whole = build_report(PLAN, [traced_run(PLAN, {LOST: [TWICE] * 3})])
     (found,) = whole.findings
     assert (found.key, found.call) == ("duplicate-effect:api:payments", "POST /charges")
     assert found.text == (
@@ -164,18 +165,21 @@ def test_lost_response_is_asked_only_where_the_table_cannot_stand_in(cells, stea
 
 def test_an_assessment_is_complete_without_the_question_that_was_replaced():
     plan = replace(PLAN, steps=(PLAN.steps[0], PLAN.step("api -> payments#lost-response")), not_tested=())
-    whole = report(plan, [traced_run(plan)])
+    whole = build_report(plan, [traced_run(plan)])
     assert (whole.verdict, whole.not_tested) == (Verdict.HELD, ())
 
 
 def test_a_stored_finding_of_lost_response_closes_by_the_table():
     key = "api -> payments#lost-response"
-    old = report(PLAN, [tried(PLAN, key, {key: Taken(duplicated={"charged": 3})}, "1")])
+    old = build_report(PLAN, [tried(PLAN, key, {key: Taken(duplicated={"charged": 3})}, "1")])
     (found,) = old.findings
-    assert reading.passed(found, PLAN, [traced_run(PLAN, run="2")])
-    assert not reading.passed(found, PLAN, [traced_run(PLAN, {LOST: []}, run="2")])
+    assert reading.is_finding_fixed(found, PLAN, [traced_run(PLAN, run="2")])
+    assert not reading.is_finding_fixed(found, PLAN, [traced_run(PLAN, {LOST: []}, run="2")])
     assert [
-        each.key for each in baseline.compared(report(PLAN, [traced_run(PLAN)]), read_back(old)).fixed
+        each.key
+        for each in baseline.compare_with_baseline(
+            build_report(PLAN, [traced_run(PLAN)]), read_back(old)
+        ).fixed
     ] == [found.key]
 
 
@@ -191,29 +195,34 @@ def test_a_stored_finding_of_lost_response_closes_by_the_table():
     ],
 )
 def test_a_verification_needs_the_cells_of_the_finding_or_the_whole_table(later, verdict):
-    old = read_back(report(PLAN, [traced_run(PLAN, {LOST: [TWICE] * 3})]))
+    old = read_back(build_report(PLAN, [traced_run(PLAN, {LOST: [TWICE] * 3})]))
     found = verification.finding_of("duplicate-effect:api:payments", old)
-    assert verification.concluded(found, report(PLAN, [traced_run(PLAN, **later)])).verdict is verdict
+    assert (
+        verification.conclude_verification(found, build_report(PLAN, [traced_run(PLAN, **later)])).verdict
+        is verdict
+    )
 
 
 def test_a_verification_says_which_faults_no_longer_show_the_finding():
     cut = "POST /charges", "response-cut"
-    (found,) = report(PLAN, [traced_run(PLAN, {LOST: [TWICE] * 3, cut: [TWICE] * 3})]).findings
-    later = verification.concluded(found, report(PLAN, [traced_run(PLAN, {cut: [TWICE] * 3})]))
+    (found,) = build_report(PLAN, [traced_run(PLAN, {LOST: [TWICE] * 3, cut: [TWICE] * 3})]).findings
+    later = verification.conclude_verification(
+        found, build_report(PLAN, [traced_run(PLAN, {cut: [TWICE] * 3})])
+    )
     assert later.headline == f"{found.key} is not fixed, but 1 of its 2 faults no longer shows it"
-    assert verification.passing(found, later) == ["order: POST /charges: response-lost"]
+    assert verification.now_passing_faults(found, later) == ["order: POST /charges: response-lost"]
 
 
 def test_a_verification_plans_only_the_calls_that_showed_the_finding():
-    found = report(PLAN, [traced_run(PLAN, {("INSERT INTO orders", "server-error"): [TWICE] * 3})]).findings[
-        0
-    ]
+    found = build_report(
+        PLAN, [traced_run(PLAN, {("INSERT INTO orders", "server-error"): [TWICE] * 3})]
+    ).findings[0]
     (step,) = planned(verification.options_for(found)).steps
     assert [fault["fail-call"] for fault in step.document["faults"]] == [
         {"nodes": "all", "to": "db", "each": True, "only": ["order: INSERT INTO orders: server-error"]}
     ]
     with pytest.raises(BadInput, match="did you mean 'duplicate-effect:api:db'"):
-        verification.finding_of("duplicate-effect:api:d", replace(report(PLAN, []), findings=(found,)))
+        verification.finding_of("duplicate-effect:api:d", replace(build_report(PLAN, []), findings=(found,)))
 
 
 def test_the_question_follows_the_held_calls_also_in_a_quick_assessment_and_keeps_to_guard_rails():
@@ -239,7 +248,7 @@ def after_down(usually_blamed=0, **changes):
         for j in run.result.journeys
     ]
     runs = [replace(run, run=id, result=replace(run.result, journeys=tuple(journeys))) for id in "12"]
-    return report(PLAN, runs)
+    return build_report(PLAN, runs)
 
 
 def test_a_wrong_status_shows_the_request_that_got_it():
@@ -292,7 +301,7 @@ def test_a_finding_of_a_wait_names_the_grpc_call_whose_deadline_fits(taken, dead
     if taken.timeout:
         journeys = (replace(j, faults=(replace(j.faults[0], longest=1.0),)) for j in hang.result.journeys)
         hang = replace(hang, result=replace(hang.result, journeys=tuple(journeys)))
-    (text,) = [each.text for each in report(PLAN, [traced, hang]).findings if "timeout" in each.kind]
+    (text,) = [each.text for each in build_report(PLAN, [traced, hang]).findings if "timeout" in each.kind]
     assert text.endswith(ending)
     assert without_call_names(text).endswith(" s for payments.")
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.judge.result import Outage, Recovery
 from tests.support.records.assessed import BOTH, Taken, shop_plan, tried
 
@@ -19,7 +19,7 @@ def twice(changes):
 
 
 def defects(changes):
-    return {finding.kind: finding.text for finding in report(PLAN, twice(changes)).defects}
+    return {finding.kind: finding.text for finding in build_report(PLAN, twice(changes)).defects}
 
 
 def test_a_crash_loop_under_a_supervisor_is_one_crash_and_hides_its_symptoms():
@@ -88,13 +88,13 @@ def test_workers_that_end_all_through_a_hang_have_not_waited_for_all_of_it(exit,
     ],
 )
 def test_the_severity_of_a_crash_follows_its_harm(exit, failing, severity):
-    (found,) = report(PLAN, twice({DOWN: Taken(failing=failing, exits=[FAILED | exit])})).defects
+    (found,) = build_report(PLAN, twice({DOWN: Taken(failing=failing, exits=[FAILED | exit])})).defects
     assert (found.kind, found.severity) == ("crash", severity)
 
 
 def test_a_caller_is_not_blamed_for_a_dependency_of_which_only_the_port_is_checked():
     services = tuple(replace(each, port_only=each.name == "db") for each in PLAN.services)
-    found = report(replace(PLAN, services=services), twice({"db": Taken(6, BOTH, until=34)}))
+    found = build_report(replace(PLAN, services=services), twice({"db": Taken(6, BOTH, until=34)}))
     assert found.defects == []
     assert "Recovery: db may have opened its port before it could answer" in [
         g.reason for g in found.not_tested
@@ -110,10 +110,10 @@ def test_a_cached_error_is_a_slow_recovery_and_a_breaker_that_tries_again_within
 
 def test_a_caller_is_not_blamed_for_a_dependency_that_starts_slowly():
     tries = twice({"db": Taken(6, BOTH, until=34)})
-    assert [finding.kind for finding in report(PLAN, tries).defects] == ["slow-recovery"]
+    assert [finding.kind for finding in build_report(PLAN, tries).defects] == ["slow-recovery"]
     starting = Recovery("", "postgres", outages=(Outage(3.0, 36.0, 33.0, 0.2),))
     tries = [replace(t, result=replace(t.result, probes=(*t.result.probes, starting))) for t in tries]
-    assert report(PLAN, tries).defects == []
+    assert build_report(PLAN, tries).defects == []
 
 
 def test_clogged_threads_are_a_cascade_and_no_hard_dependency():
@@ -140,7 +140,7 @@ def test_a_journey_that_also_fails_without_waiting_needs_the_dependency():
 @pytest.mark.parametrize(("back_at", "kinds"), [(0.5, []), (6.1, ["crash"])])
 def test_a_container_that_only_the_rollback_started_again_needs_no_second_run(back_at, kinds):
     run = tried(PLAN, DOWN, {DOWN: Taken(failing=BOTH, exits=[{"back_at": back_at}])}, "1")
-    assert [finding.kind for finding in report(PLAN, [run]).defects] == kinds
+    assert [finding.kind for finding in build_report(PLAN, [run]).defects] == kinds
 
 
 def test_a_journey_that_calls_only_at_a_cache_miss_is_no_cascade():

@@ -21,7 +21,7 @@ QUEUE = WorkloadData("the queue `q1`", "left", "rabbitmqctl delete_queue q1", ha
 
 
 def sentences(*results):
-    return [left.text for left in left_behind.after(results)]
+    return [left.text for left in left_behind.list_left_behind(results)]
 
 
 def run_with(**states):
@@ -87,7 +87,7 @@ def test_data_counts_until_a_run_has_removed_it(tmp_path, noted, said):
 @pytest.mark.parametrize("form", ["text", "short_text", "as_json", "markdown", "junit", "sarif"])
 def test_each_format_names_both_with_their_remedies(form):
     last = replace(run_with(n1="up", n2="down"), target="mq", test_data=QUEUE)
-    report = Report("mq", left_behind=left_behind.after([run_with(n1="up", n2="up"), last]))
+    report = Report("mq", left_behind=left_behind.list_left_behind([run_with(n1="up", n2="up"), last]))
     written = getattr(formats, form)(Report.from_dict(json.loads(formats.as_json(report))))
     for words in ("n2 of mq was down", "start it again", "the queue `q1`", "`rabbitmqctl delete_queue q1`"):
         assert words in written

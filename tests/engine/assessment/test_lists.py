@@ -11,7 +11,7 @@ from engine.assessment.plan_parts import CHECK, DEFECTS, Place
 from engine.assessment.progress import course
 from engine.assessment.questions import REGISTRY
 from engine.assessment.reports import baseline, formats
-from engine.assessment.reports.reporting import concluded, report
+from engine.assessment.reports.reporting import add_verdict, build_report
 from engine.experiment import Experiment
 from engine.judge.result import Result
 from engine.records.causes import aborts
@@ -50,7 +50,7 @@ def drive(plan, given=None, changes=None):
             tries.append(
                 Try(key, run, PASSED) if action.step.is_experiment else tried(plan, key, changes or {}, run)
             )
-    return keys, report(plan, tries)
+    return keys, build_report(plan, tries)
 
 
 def verdicts(found):
@@ -74,7 +74,7 @@ def test_each_question_has_a_title_in_words():
 def test_a_recovery_time_that_is_in_doubt_is_not_given():
     measured = {"time_to_recover_from_injected": 11.0, "broken": True, "availability": 0.5}
     certain, doubted = (
-        results.of_run("sale", "1", Result.from_dict({"verdict": "held", "recovery": measured | more}))
+        results.result_of_run("sale", "1", Result.from_dict({"verdict": "held", "recovery": measured | more}))
         for more in ({}, {"in_doubt": True})
     )
     assert (certain.recovery_time, doubted.recovery_time, doubted.has_recovered) == (11.0, None, True)
@@ -93,7 +93,7 @@ def test_only_the_test_that_showed_a_finding_fails():
     db, cache = found.tests
     assert (db.verdict, cache.verdict) == (Verdict.HELD, Verdict.VIOLATED)
     assert (cache.text, cache.recovery_time) == (found.findings[0].text, 6.4)
-    known = baseline.compared(found, found)
+    known = baseline.compare_with_baseline(found, found)
     assert (known.verdict, known.tests[1].verdict) == (Verdict.HELD, Verdict.HELD)
 
 
@@ -144,7 +144,7 @@ def test_an_experiment_that_never_starts_is_given_up():
     "name", ["breaker", "celery-stops", "gunicorn-kills-worker", "subscriber-resumes", "subscriber-stops"]
 )
 def test_each_recorded_finding_belongs_to_a_test(name):
-    found = concluded(replace(report(*recording(name)), fail_on=DEFECTS))
+    found = add_verdict(replace(build_report(*recording(name)), fail_on=DEFECTS))
     assert {key for test in found.tests for key in test.findings} == {each.key for each in found.findings}
     failed = [test for test in found.tests if test.verdict is Verdict.VIOLATED]
     assert bool(failed) == bool(found.defects)
@@ -167,11 +167,11 @@ def test_the_exports_of_a_list_have_each_test_once():
     _, found = drive(plan, {SALE: [unclear] * 3}, changes)
     suites = xml.fromstring(formats.junit(found))
     assert [(case.get("classname"), case.get("name"), case[0].tag) for case in suites.iter("testcase")] == [
-        (wording.place("api", "db"), "db is down for api", "system-out"),
-        (wording.place("api", "cache"), "cache is down for api", "failure"),
+        (wording.format_place("api", "db"), "db is down for api", "system-out"),
+        (wording.format_place("api", "cache"), "cache is down for api", "failure"),
         ("experiments", "sale", "error"),
         ("experiments", "a | b", "system-out"),
-        (wording.place("api", "gone"), "gone is slow for api", "skipped"),
+        (wording.format_place("api", "gone"), "gone is slow for api", "skipped"),
     ]
     assert [suites.get(name) for name in ("tests", "failures", "errors", "skipped")] == ["5", "1", "1", "1"]
     assert found.findings[0].fix in suites.find("*/*/failure").text

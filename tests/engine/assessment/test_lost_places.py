@@ -8,7 +8,7 @@ from engine.assessment import Options, Try, placement
 from engine.assessment.lists import file
 from engine.assessment.plan_parts import Place
 from engine.assessment.plans import planning
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.signs import reading
 from engine.experiment import Experiment
 from engine.experiment.objectives import Objectives
@@ -99,7 +99,7 @@ def test_a_node_without_a_driver_is_named_and_its_zone_is_not_tested():
 def test_a_cluster_loses_its_zones_under_its_workload():
     plan = planned(services({"queue": "abc"}))
     assert [(step.writes_data, "workload" in step.document) for step in plan.steps] == [(True, True)] * 3
-    assert [row.failure for row in report(plan, []).store.rows] == [f"Zone {z} is lost" for z in "abc"]
+    assert [row.failure for row in build_report(plan, []).store.rows] == [f"Zone {z} is lost" for z in "abc"]
 
 
 @pytest.mark.parametrize(
@@ -142,7 +142,7 @@ def test_the_quorum_of_kafka_is_that_of_its_controllers(monkeypatch, only_broker
 
 def test_the_finding_names_the_placement_and_is_fixed_once_the_nodes_are_spread():
     plan = planned(services(CROWDED), (ZONE_A,))
-    failed = report(plan, [run(plan, DOWN)])
+    failed = build_report(plan, [run(plan, DOWN)])
     (finding,) = failed.findings
     assert finding.text.replace("\u00a0", " ") == (
         "Losing zone a failed 300 of 300 requests of journeys browse and order, with no recovery in 30.0 s. "
@@ -153,18 +153,18 @@ def test_the_finding_names_the_placement_and_is_fixed_once_the_nodes_are_spread(
     assert [test.verdict for test in failed.tests] == ["violated"]
     spread = planned(services(SPREAD), (f"{finding.step}#",))
     tries = [run(spread, Taken(8.0, BOTH, until=2.0))]
-    assert [test.verdict for test in report(spread, tries).tests] == ["held"]
-    assert reading.passed(finding, spread, tries)
+    assert [test.verdict for test in build_report(spread, tries).tests] == ["held"]
+    assert reading.is_finding_fixed(finding, spread, tries)
 
 
 def test_data_that_waits_for_the_only_worker_fails_the_test():
     plan = planned(services(SPREAD | {"worker": "a"}), (ZONE_A,))
     quiet = run(plan, Taken(30.0))
-    (test,) = report(plan, [quiet]).tests
+    (test,) = build_report(plan, [quiet]).tests
     assert (test.verdict, "no measured request needed that" in test.text) == ("unknown", True)
     late = assessed.with_effects(quiet, "mailed", backlog=Backlog("f0", 3.2, 35.2))
     faults = tuple(replace(fault, needed_rollback=True) for fault in late.result.faults)
-    (finding,) = report(plan, [replace(late, result=replace(late.result, faults=faults))]).findings
+    (finding,) = build_report(plan, [replace(late, result=replace(late.result, faults=faults))]).findings
     assert "delayed the data of journey order by 32.0" in finding.text
     assert finding.fix == "Run another node of worker in another zone."
 
@@ -172,16 +172,16 @@ def test_data_that_waits_for_the_only_worker_fails_the_test():
 def test_an_outage_of_spread_nodes_blames_no_placement_and_needs_a_second_run():
     known = services(SPREAD | {"cache": "a"}, shop={"optional": ["cache"]})
     plan = planned(known, (ZONE_A,))
-    assert not report(plan, [run(plan, DOWN)]).findings
-    (finding,) = report(plan, [run(plan, DOWN), run(plan, DOWN, "2")]).findings
+    assert not build_report(plan, [run(plan, DOWN)]).findings
+    (finding,) = build_report(plan, [run(plan, DOWN), run(plan, DOWN, "2")]).findings
     assert "held" not in finding.text
-    (test,) = report(plan, [run(plan, Taken(4.0, BOTH))]).tests
+    (test,) = build_report(plan, [run(plan, Taken(4.0, BOTH))]).tests
     assert (test.verdict, "too soon for a failover" in test.text) == ("unknown", True)
 
 
 def test_spread_nodes_are_not_blamed_for_a_fault_that_ended_before_the_rto():
     plan = planned(services(SPREAD), (ZONE_A,), objectives=Objectives(rto=60.0))
-    shown = report(plan, [run(plan, DOWN), run(plan, DOWN, "2")])
+    shown = build_report(plan, [run(plan, DOWN), run(plan, DOWN, "2")])
     assert (list(shown.findings), [test.verdict for test in shown.tests]) == ([], ["unknown"])
 
 
@@ -195,7 +195,7 @@ def test_a_title_does_not_repeat_the_word_zone(zone, title):
 
 def test_lost_data_fails_the_test():
     plan = planned(services(SPREAD), (ZONE_A,))
-    (finding,) = report(plan, [run(plan, Taken(lost={"stored": 3}))]).findings
+    (finding,) = build_report(plan, [run(plan, Taken(lost={"stored": 3}))]).findings
     assert (finding.kind, "when zone a was lost" in finding.text) == ("lost-effect", True)
 
 
@@ -205,7 +205,7 @@ def test_one_part_that_did_not_last_keeps_the_test_from_passing():
     first, *others = tried.result.faults
     short = replace(first, untested=Reason("ended early", Cause.CUT_SHORT), untested_cause=Cause.CUT_SHORT)
     tried = replace(tried, result=replace(tried.result, faults=(short, *others)))
-    assert [test.verdict for test in report(plan, [tried]).tests] == ["unknown"]
+    assert [test.verdict for test in build_report(plan, [tried]).tests] == ["unknown"]
 
 
 def test_a_broker_of_a_file_keeps_its_rack_if_it_does_not_answer_again(monkeypatch):

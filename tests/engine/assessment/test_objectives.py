@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from engine.assessment import Plan, Try
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.experiment.objectives import Objectives
 from engine.judge.result import Users
 from engine.judge.result_parts.cluster_result import WritePause
@@ -74,7 +74,7 @@ def test_a_plan_of_an_earlier_release_keeps_the_objective_of_its_store():
 def of_shop(limits, key, taken, change=lambda result: result):
     plan = replace(shop_plan(), objectives=limits, fail_on="defects")
     results = [tried(plan, key, {key: taken}, run).result for run in "12"]
-    found = report(plan, [Try(key, str(run), change(result)) for run, result in enumerate(results, 1)])
+    found = build_report(plan, [Try(key, str(run), change(result)) for run, result in enumerate(results, 1)])
     return next(test for test in found.tests if test.run)
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from engine.assessment import Plan, Try
 from engine.assessment.reports import baseline
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.judge.result import Result
 
 
@@ -22,7 +22,7 @@ def recording(name):
 
 
 def recorded(name):
-    return report(*recording(name))
+    return build_report(*recording(name))
 
 
 @pytest.mark.parametrize(
@@ -41,7 +41,7 @@ def test_the_defects_are_named_and_the_matrix_agrees(name, defects):
 
 
 def test_a_subscriber_that_resumes_is_fixed_although_it_loses_messages_meanwhile():
-    found = baseline.compared(recorded("subscriber-resumes"), recorded("subscriber-stops"))
+    found = baseline.compare_with_baseline(recorded("subscriber-resumes"), recorded("subscriber-stops"))
     assert [finding.key for finding in found.fixed] == ["no-reconnect:web:redis"]
     assert "pub/sub" in found.defects[0].fix
 

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given, settings
 
 from engine.checkers import REGISTRY, Checker
-from engine.checkers.shared.cycles import cycles
+from engine.checkers.shared.cycles import find_cycles
 from engine.checkers.shared.graph import Graph
 from engine.checkers.shared.isolation import FORBIDS
 from engine.checkers.shared.replay import brute_force_order, steps
@@ -170,7 +170,7 @@ def test_a_malformed_transaction_is_named() -> None:
 def test_a_node_that_comes_before_all_of_a_key_does_not_come_before_itself() -> None:
     graph = Graph(3)
     graph.before_all(column([0, 1, 2]), column([0, 0, 0]), 0, (column([0, 1, 2]), column([0, 0, 0])))
-    assert all(len({edge.source for edge in cycle.edges}) > 1 for cycle in cycles(graph))
+    assert all(len({edge.source for edge in cycle.edges}) > 1 for cycle in find_cycles(graph))
     alone = Graph(1)
     alone.before_all(column([0]), column([0]), 0, (column([0]), column([0])))
-    assert list(cycles(alone)) == []
+    assert list(find_cycles(alone)) == []

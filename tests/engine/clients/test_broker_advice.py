@@ -30,7 +30,7 @@ def test_an_option_is_advised_unless_the_url_has_it(kind: str, method: str, opti
     library = library_of(Target("store", NODES, kind))
     advice, route = getattr(library, method), library.usual_route()
     assert advice(with_options(route, target_session_attrs="any")) == advice(route)
-    assert option in kinds.of(kind)._library_options
+    assert option in kinds.facts_of(kind)._library_options
     for options in ({}, {option: "0"}, {option: "60000"}):
         assert f"`{option}={value}`" in advice(with_options(route, **options))
     assert f"`{option}=" not in advice(with_options(route, **{option: value}))

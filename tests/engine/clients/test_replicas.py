@@ -109,7 +109,7 @@ async def test_every_second_client_moves_to_a_redis_that_has_taken_over(trio):
 async def test_no_client_moves_to_a_detached_redis_replica(trio):
     dataset = await prepared(as_user(trio))
     say(trio[1], "REPLICAOF", "NO", "ONE")
-    assert (await dataset._look_out())["n1"] == "n1"
+    assert (await dataset._find_successors())["n1"] == "n1"
 
 
 @pytest.mark.parametrize(

@@ -83,7 +83,7 @@ def test_a_slow_log_at_the_standard_output_is_not_that_of_chaosboard(tmp_path: P
         title = f"php-fpm: master process ({tmp_path}/fpm.conf)"
         with subprocess.Popen([title], executable="cat", stdin=subprocess.PIPE) as master:
             until(lambda: Path(f"/proc/{master.pid}/cmdline").read_text())
-            assert slow_log.of_master(master.pid) == []
+            assert slow_log.find_slow_logs(master.pid) == []
 
 
 def request(script: Path) -> bytes:

@@ -117,7 +117,7 @@ def test_only_the_process_that_the_kernel_killed_ran_out_of_memory(start: Start)
             assert second.wait_for(1)[0]["how"] == "was killed by SIGKILL"
     finally:
         for pid, mark in marks.items():
-            cgroups.unlimit(captured[pid], mark)
+            cgroups.remove_limits(captured[pid], mark)
 
 
 def test_recycled_and_crashed_workers_are_recorded_but_no_helpers(start: Start, tmp_path: Path) -> None:

@@ -26,7 +26,7 @@ def messages(text: str, size: int = 100) -> list[Message]:
 
 def patterns(*texts: str) -> set[str]:
     known = Patterns(Masker())
-    return {known.of(message, 0).text for message in messages("\n".join(texts))}
+    return {known.pattern_for(message, 0).text for message in messages("\n".join(texts))}
 
 
 @pytest.mark.parametrize("name", TRACES)

@@ -193,7 +193,7 @@ def test_a_child_that_a_server_has_just_started_may_share_its_log(start: Start) 
     server = start()
     server.do("import subprocess; child = subprocess.Popen(['cat'], stdin=subprocess.PIPE)")
     (child,) = psutil.Process(server.pid).children()
-    assert outputs.strangers([(child.pid, f"/proc/{child.pid}/fd/2")], [server.pid]) == {}
+    assert outputs.find_unrelated_writers([(child.pid, f"/proc/{child.pid}/fd/2")], [server.pid]) == {}
 
 
 @pytest.mark.systems

@@ -62,7 +62,7 @@ def test_a_command_keeps_its_commas() -> None:
 
 def test_doors_need_no_quotes() -> None:
     linked = build(Linked, {"pid": 1, "doors": "a:1 -> a:2, b:1->b:2"})
-    assert linked.listens() == ["a:1", "b:1"]
+    assert linked.proxy_addresses() == ["a:1", "b:1"]
 
 
 @pytest.mark.parametrize("typed", ["80,8000-8002", "80 8000-8002", "80, 8000 - 8002\n"])

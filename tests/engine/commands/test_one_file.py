@@ -115,7 +115,7 @@ def test_a_table_or_a_branch_is_noticed(source: str) -> None:
 
 @pytest.mark.parametrize("kind", sorted(FAULTS))
 def test_what_a_fault_says_of_itself_can_be_used(kind: str) -> None:
-    fault = faults.named(kind)
+    fault = faults.find_fault_class(kind)
     lacks = sorted(fault.__abstractmethods__) + ([] if hasattr(fault, "needs") else ["needs"])
     assert not lacks, f"The fault {kind} still lacks {', '.join(lacks)}."
     known = ", ".join(questions.REGISTRY.built_in())

@@ -140,11 +140,11 @@ def test_an_action_that_is_still_running_is_ended_before_it_is_rolled_back(state
     child = subprocess.Popen([sys.executable, "-c", script, str(state), record.id], cwd=ROOT)
     try:
         until(lambda: file.exists() or undo.records(state) == [])
-        assert len(actor.left(record.id)) == 1
+        assert len(actor.describe_processes(record.id)) == 1
         child.send_signal(signal.SIGKILL)
         child.wait()
         until(lambda: undo.records(state) == [], undo.LEASE + 30)
-        assert actor.left(record.id) == []
+        assert actor.describe_processes(record.id) == []
         assert not file.exists()
         assert undo.record_of(state, record.id).state == "clean"
     finally:
@@ -159,7 +159,7 @@ def test_an_action_that_takes_too_long_is_ended_and_healed(state: Path, file: Pa
     record = prepare(state, slow, quick)
     with pytest.raises(Exception, match="slow did not end within 4 s"):
         undo.inject(state, record)
-    assert (undo.records(state), file.exists(), actor.left(record.id)) == ([], False, [])
+    assert (undo.records(state), file.exists(), actor.describe_processes(record.id)) == ([], False, [])
 
 
 @pytest.mark.systems

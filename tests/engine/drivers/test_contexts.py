@@ -203,8 +203,8 @@ def test_a_service_from_inside_a_cluster_is_refused_in_any_other(clusters, monke
     trustme.CA().cert_pem.write_to_path(tmp_path / "ca.crt")
     monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "::1")
     monkeypatch.setenv("KUBERNETES_SERVICE_PORT", "1")
-    service = backends.pinned(worker("kubernetes", **JOBS))
-    assert backends.lines([service]) == ["Kubernetes cluster of jobs: https://[::1]:1"]
+    service = backends.pin_service(worker("kubernetes", **JOBS))
+    assert backends.describe_backends([service]) == ["Kubernetes cluster of jobs: https://[::1]:1"]
     assert backends.why_changed(service) == ""
     trustme.CA().cert_pem.write_to_path(tmp_path / "ca.crt")
     assert "update the service" in backends.why_changed(service)
@@ -233,5 +233,5 @@ def test_errors_in_a_run_leave_out_the_address_since_reports_are_shared(request,
     request.getfixturevalue(pair).point("dev", url)
     driver = drivers.control(node := service.nodes[0])
     assert url in driver.why_not_inject(node)
-    with in_run.running():
+    with in_run.mark_running():
         assert "127.0.0.77" not in driver.why_not_inject(node)

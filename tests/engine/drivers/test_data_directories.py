@@ -100,11 +100,11 @@ def test_corrupt_files_takes_the_directory_that_has_its_files(tmp_path):
 
 def test_a_path_in_a_container_must_be_on_a_volume(tmp_path):
     node, volumes = Node("db", "", "", "", {}), {"/var/lib": str(tmp_path), "/var/lib/db": "/volumes/db"}
-    assert data_directories._on_host(node, ["/var/lib/db/data"], volumes) == ["/volumes/db/data"]
+    assert data_directories._to_host_paths(node, ["/var/lib/db/data"], volumes) == ["/volumes/db/data"]
     (tmp_path / "out").symlink_to("/etc")
-    assert data_directories._on_host(node, ["/var/lib/out"], volumes) == [f"{tmp_path}/etc"]
+    assert data_directories._to_host_paths(node, ["/var/lib/out"], volumes) == [f"{tmp_path}/etc"]
     with pytest.raises(Refused, match="/data of db is not on a volume"):
-        data_directories._on_host(node, ["/data"], volumes)
+        data_directories._to_host_paths(node, ["/data"], volumes)
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 from engine.drivers.docker.driver import Docker
 from engine.drivers.kubernetes.driver import Kubernetes
-from engine.drivers.kubernetes.footprints import of_pod
+from engine.drivers.kubernetes.footprints import pod_footprint
 from engine.host.footprints import of_address
 from tests.support.kubernetes.fixtures import NODE, db, params, server, state, web
 
@@ -18,9 +18,9 @@ def test_the_pods_of_a_workload_are_one_thing_under_each_spelling(db, web, param
 def test_the_address_of_a_pod_leads_to_it(db):
     pod, address = db.find_pod(db._api(), NODE), of_address("192.0.2.7:5432")
     pod["status"]["podIP"] = "192.0.2.7"
-    assert of_pod(db._api(), pod, 0).overlaps(address)
+    assert pod_footprint(db._api(), pod, 0).overlaps(address)
     pod["spec"]["hostNetwork"] = True  # the address is that of its Kubernetes node
-    assert not of_pod(db._api(), pod, 0).overlaps(address)
+    assert not pod_footprint(db._api(), pod, 0).overlaps(address)
 
 
 def test_a_container_includes_its_addresses_and_those_that_share_its_network(docker_engine):

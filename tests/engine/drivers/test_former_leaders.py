@@ -105,7 +105,7 @@ def test_a_server_below_pg_autoctl_is_left_to_it_and_not_kept_down(pair: Pair, s
     until(lambda: not local_servers.find_pid(pair.data(standby)))
     (pair.folder / "pg_autoctl").symlink_to("/bin/sh")
     command = [str(pair.folder / "pg_autoctl"), "-c", '"$@"; read line', "-", *argv]
-    parent = subprocess.Popen(rights.unprivileged(command), stdin=subprocess.PIPE, cwd="/")
+    parent = subprocess.Popen(rights.without_root(command), stdin=subprocess.PIPE, cwd="/")
     try:
         until(lambda: pair.streams(standby))
         with pytest.raises(Refused, match="Leave out keep_down"):

@@ -15,7 +15,7 @@ from engine.drivers import REGISTRY, control, driver_for
 from engine.errors import BadInput, Refused, Unreachable
 from engine.faults.kill import Kill
 from engine.faults.partition import Partition
-from engine.host.marked import alive
+from engine.host.marked import is_alive
 from engine.lab import labs
 from engine.lab.records import Record
 from engine.parameters import build
@@ -102,7 +102,7 @@ def test_a_node_that_was_killed_is_started_again_where_it_was(
     assert home == f"net:[{record.networks['n2']}]"
     with collecting(Target("etcd", (node,))) as logs:
         injected = undo.inject(state, undo.prepare(state, "r", "f0", "kill", Kill(signal="KILL"), node, 60))
-        until(lambda: not alive(killed))
+        until(lambda: not is_alive(killed))
         healed = undo.heal(state, injected.id)
         until(logs.poll)  # the new process logs its start
     assert healed

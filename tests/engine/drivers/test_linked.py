@@ -336,10 +336,10 @@ def test_a_member_of_another_user_is_refused_by_a_proxy_that_may_not_look_at_it(
 
 
 def kill_proxy(state: Path) -> None:
-    for process in marked.marked(state):
+    for process in marked.find_processes(state):
         if is_proxy(process):
             process.kill()
-            until(lambda process=process: not marked.alive(process))
+            until(lambda process=process: not marked.is_alive(process))
 
 
 def test_a_cut_between_two_nodes_counts_their_connections_only(state: Path, three: list[Talker]) -> None:

@@ -57,7 +57,7 @@ def says(why: str, expected: str) -> bool:
 )
 def test_the_last_value_of_a_setting_counts(command, files, value):
     words = [word.replace("my_", "my ") for word in command.split()]
-    settings = parser.of_command(words, parser.files_of(words, ["redis-server"]), files.get)
+    settings = parser.parse_command(words, parser.config_files_of(words, ["redis-server"]), files.get)
     assert parser.last_value("appendonly", settings) == value
 
 

@@ -231,7 +231,7 @@ def test_a_program_that_marks_its_own_packets_alike_is_left_alone(scene: Scene) 
     with scene.api() as (api, faults), faults.during("http-abort", to=FAR) as id:
         assert api.call(FAR)["status"] == 503
         with networks.inside(scene.place, socket.socket) as other:
-            other.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, rules.chosen(id))
+            other.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, rules.call_packet_mark(id))
             other.settimeout(DEADLINE)
             other.connect(("127.0.0.1", PORT))
             other.sendall(b"POST / HTTP/1.1\r\nContent-Length: 0\r\n\r\n")
@@ -278,7 +278,7 @@ def test_a_name_is_followed_as_the_caller_resolves_it(scene: Scene, tmp_path: Pa
 
 
 def test_a_control_group_of_v2_keeps_other_callers_out_of_the_queue(scene: Scene) -> None:
-    (mount,) = (mount for mount in hierarchies.mounted() if mount.version == 2)
+    (mount,) = (mount for mount in hierarchies.mounted_hierarchies() if mount.version == 2)
     (group := Path(mount.at, f"test-outgoing-{os.getpid()}")).mkdir()
     try:
         with scene.api("sh", "-c", f'echo $$ > {group}/cgroup.procs && exec "$@"', "sh") as (api, faults):

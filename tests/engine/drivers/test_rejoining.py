@@ -53,7 +53,7 @@ def test_a_bootstrap_option_is_dropped_from_a_command_and_refused_in_a_container
     assert rejoining.capture(node, peers, first) == {"how": plain}
     config = {"Cmd": options, "Env": [f"{name}={value}" for name, value in environ.items()]}
     with pytest.raises(Refused, match="n1 would start a second cluster: its container has"):
-        rejoining.check(node, peers, "container", lambda: start_settings.of_container(config))
+        rejoining.check(node, peers, "container", lambda: start_settings.container_settings(config))
 
 
 @pytest.mark.parametrize(
@@ -76,7 +76,7 @@ def test_a_bootstrap_setting_in_a_file_is_refused(kind, options, line, variables
 def test_a_bootstrap_option_is_found_in_any_line_of_a_variable_of_a_unit(tmp_path, monkeypatch):
     (tmp_path / "etcd").write_text('OPTIONS="--name n1 \\\n  --force-new-cluster"\n', encoding="utf-8")
     shown = f"EnvironmentFiles={tmp_path}/etcd (ignore_errors=no)"
-    monkeypatch.setattr(start_settings.systemctl, "order", lambda *_: shown)
+    monkeypatch.setattr(start_settings.systemctl, "run_systemctl", lambda *_: shown)
     node, *peers = three("etcd").nodes
     with pytest.raises(Refused, match="its unit has `--force-new-cluster`"):
         rejoining.check(node, peers, "unit", lambda: start_settings.of_unit(False, "etcd"))

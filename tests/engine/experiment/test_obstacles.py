@@ -27,7 +27,7 @@ JARGON = re.compile(r"netem|upstream|switch|\blab\b|\blink\b|disturb|CAP_NET|\b(
 @pytest.fixture(autouse=True)
 def without_root(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("CHAOSBOARD_STATE", str(tmp_path))
-    monkeypatch.setattr(kernel_attributes, "holds", lambda capability: False)
+    monkeypatch.setattr(kernel_attributes, "has_capability", lambda capability: False)
 
 
 def service(name: str, port: int, *depends_on: str) -> Target:

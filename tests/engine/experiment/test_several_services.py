@@ -23,7 +23,7 @@ IN_TURN: Json = {"recovery": {"after_each": True, "stable": "1s"}}
 
 def read(*faults: Json, **more: object) -> Experiment:
     document = {"name": "x", "target": "api", "steady_state": [{"probe": "tcp"}], "faults": list(faults)}
-    return destinations.bound(Experiment.from_dict(document | more), [DB])
+    return destinations.bind_services(Experiment.from_dict(document | more), [DB])
 
 
 def test_both_keys_are_written_back_only_where_they_say_something() -> None:
@@ -67,9 +67,9 @@ def test_the_plan_names_and_watches_the_service_and_nests_the_faults() -> None:
 
 
 def test_each_service_has_its_own_nodes_and_blast_radius() -> None:
-    both = destinations.bound(read(PAUSE, ON_DB), [replace(API, name="db")])
+    both = destinations.bind_services(read(PAUSE, ON_DB), [replace(API, name="db")])
     assert not problems_of(both, API)
-    (problem,) = problems_of(destinations.bound(both, [replace(DB, max_down=0.0)]), API)
+    (problem,) = problems_of(destinations.bind_services(both, [replace(DB, max_down=0.0)]), API)
     assert (problem.where, "nodes of db" in problem.message) == ("faults.1.pause.nodes", True)
     assert [p.where for p in problems_of(read({**PAUSE, "service": "dv"}), API)] == ["faults.0.service"]
     assert not problems_of(read(PAUSE, DURING, **IN_TURN), API)

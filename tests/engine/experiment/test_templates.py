@@ -189,9 +189,9 @@ def test_a_template_says_before_a_run_what_a_program_refuses(
     def refuse(_: object) -> None:
         raise Refused("It is written in Go.")
 
-    monkeypatch.setattr(faketime, "library", refuse)
-    monkeypatch.setattr(time_spaces, "refuse", refuse)
-    monkeypatch.setattr(clock_patch, "refuse", refuse)
+    monkeypatch.setattr(faketime, "find_library", refuse)
+    monkeypatch.setattr(time_spaces, "refuse_impossible_offset", refuse)
+    monkeypatch.setattr(clock_patch, "refuse_unpatchable", refuse)
     node = {"address": victim.address, "driver": {"process": {"pid": victim.pid}}}
     target = Target.from_dict({"name": "api", "kind": "http", "nodes": [node]})
     (template,) = (template for template in templates() if template.name == "clock-jumps")

@@ -207,7 +207,7 @@ def test_a_prepared_process_keeps_its_pid_and_its_file(state: Path, tmp_path: Pa
     file = tmp_path / "its own time"
     file.write_text("-5\n")
     environ = {
-        "LD_PRELOAD": faketime.library(os.getpid()),
+        "LD_PRELOAD": faketime.find_library(os.getpid()),
         "FAKETIME_TIMESTAMP_FILE": str(file),
         "FAKETIME_NO_CACHE": "1",
         "DONT_FAKE_MONOTONIC": "1",
@@ -352,7 +352,7 @@ def test_a_monotonic_clock_keeps_its_rate() -> None:
     [(HOUR, 1, "+3600"), (-0.5, 1, "-0.5"), (0, 1.5, "+0 x1.5"), (1e-3, 1, "+0.001")],
 )
 def test_what_the_file_says(offset: float, rate: float, text: str) -> None:
-    assert faketime.line(offset, rate) == text
+    assert faketime.format_setting(offset, rate) == text
 
 
 @pytest.mark.systems

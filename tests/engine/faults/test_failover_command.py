@@ -75,7 +75,7 @@ def inject(tmp_path, monkeypatch):
 
     def start(script, **parameters):
         given = {"command": ["sh", "-c", script], "cwd": str(tmp_path), **parameters}
-        started.append(fault := build(faults.named("failover-command"), given))
+        started.append(fault := build(faults.find_fault_class("failover-command"), given))
         fault.inject(driver, NODE, captured := fault.capture_among(driver, NODE, ()), "mark", 0.0)
         return lambda: fault.effect(driver, NODE, captured, "mark")
 
@@ -113,24 +113,24 @@ def test_the_fault_waits_for_a_command_that_outlasts_the_failover(inject, tmp_pa
 
 
 def test_a_missing_program_is_refused_before_the_run():
-    fault = build(faults.named("failover-command"), {"command": "no-such-cloud fail-over"})
+    fault = build(faults.find_fault_class("failover-command"), {"command": "no-such-cloud fail-over"})
     with pytest.raises(Refused, match="no such program"):
         fault.rehearse(Target("db", (NODE,), kind="postgres"))
 
 
 def test_the_custom_command_points_to_the_failover_command():
-    assert "use “Failover command”" in faults.named("exec").why_not_available(NODE)
+    assert "use “Failover command”" in faults.find_fault_class("exec").why_not_available(NODE)
 
 
 def test_the_last_line_is_quoted_also_if_it_is_read_after_the_command_has_ended(inject, monkeypatch):
-    read = Running._read
+    read = Running._collect_output
 
     def read_late(running):
         running._process.wait()
         time.sleep(0.2)  # lets the fault see the exit before the output is read
         read(running)
 
-    monkeypatch.setattr(Running, "_read", read_late)
+    monkeypatch.setattr(Running, "_collect_output", read_late)
     monkeypatch.setattr("engine.host.commands.READ_TIMEOUT", 60)
     effect = inject("echo denied; exit 3")
     assert until(lambda: (seen := effect()).ended and seen.text) == "sh ended with exit status 3: `denied`"

@@ -17,7 +17,7 @@ import pytest
 from engine import ROOT, undo
 from engine.errors import BadInput, Refused, Unreachable
 from engine.faults import REGISTRY
-from engine.faults.descriptors import _lowest
+from engine.faults.descriptors import _limit_leaving_spare
 from engine.faults.memory import _Hoard
 from engine.host import actor, reserves
 from engine.host.control_groups import cgroups
@@ -119,7 +119,7 @@ def hurt(state: Path) -> Iterator[Any]:
 
 def marked(mark: str) -> list[psutil.Process]:
     processes = []
-    for pid in actor._processes(mark):
+    for pid in actor._find_pids(mark):
         with contextlib.suppress(psutil.NoSuchProcess):
             processes.append(psutil.Process(pid))
     return processes
@@ -220,11 +220,11 @@ def test_memory_is_really_taken_and_given_back(opener: Opener, hurt: Any, state:
     until(lambda: process.memory_info().rss >= 200 * MIB)
     assert Path(f"/proc/{process.pid}/oom_score_adj").read_text() == "1000\n"
     if not cgroups.why_not_available():
-        assert cgroups.left(record.id)
+        assert cgroups.remaining_groups(record.id)
         assert f"chaosboard-{record.id}" in Path(f"/proc/{process.pid}/cgroup").read_text()
     assert undo.heal(state, record.id).state == "clean"
     assert marked(record.id) == []
-    assert cgroups.left(record.id) == []
+    assert cgroups.remaining_groups(record.id) == []
 
 
 def test_a_share_is_of_what_is_available(opener: Opener, state: Path) -> None:
@@ -237,7 +237,7 @@ def test_a_share_is_of_what_is_available(opener: Opener, state: Path) -> None:
 
 def test_so_much_that_the_host_would_be_in_danger_is_refused(openers: list[Opener], state: Path) -> None:
     available = reserves.memory_available()
-    room = available - reserves.memory_kept()
+    room = available - reserves.memory_reserve()
     with pytest.raises(Refused, match=r"must remain free \(10% of its memory, at least 256 MiB\)"):
         prepared(state, openers[0].node, "memory", size=f"{available}B")
     prepared(state, openers[0].node, "memory", size=f"{int(room * 0.7)}B")  # written down, not yet taken
@@ -422,7 +422,7 @@ def limits(pid: int) -> str:
 def test_exactly_so_many_as_are_spared_can_be_opened(opener: Opener, hurt: Any) -> None:
     hurt("descriptors", opener.node, spare=3)
     assert [opener.do("open") for _ in range(4)] == ["done"] * 3 + ["Too many open files"]
-    assert [_lowest({0, 1, 2, 5}, spare) for spare in (0, 1, 2, 3)] == [3, 4, 6, 7]
+    assert [_limit_leaving_spare({0, 1, 2, 5}, spare) for spare in (0, 1, 2, 3)] == [3, 4, 6, 7]
 
 
 # When somebody is killed
@@ -447,7 +447,11 @@ def all_of(chosen: list[Any], openers: list[Opener], folder: Path) -> list[tuple
 
 def leftovers(marks: list[str], folder: Path) -> list[str]:
     """Processes, groups and files, as the machine shows them."""
-    left = [f"{mark} {what}" for mark in marks for what in [*actor.left(mark), *cgroups.left(mark)]]
+    left = [
+        f"{mark} {what}"
+        for mark in marks
+        for what in [*actor.describe_processes(mark), *cgroups.remaining_groups(mark)]
+    ]
     return left + [str(file) for file in folder.iterdir()]
 
 

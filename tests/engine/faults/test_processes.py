@@ -66,7 +66,9 @@ def servers(tmp_path: Path) -> Iterator[list[Server]]:
     yield started
     undo.heal_all(tmp_path)
     for server in started:
-        for pid in processes.matching(f"{SERVE} {server.port}"):  # also one that does not listen yet
+        for pid in processes.find_by_command_line(
+            f"{SERVE} {server.port}"
+        ):  # also one that does not listen yet
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
 
@@ -98,7 +100,7 @@ def test_a_crash_loop_kills_again_and_again_and_ends_with_the_fault(
         record = hurt(state, servers[0], "crash-loop", lives="150ms", down="50ms")
         until(three)
     assert undo.heal(state, record.id).state == "clean"
-    assert actor.left(record.id) == []
+    assert actor.describe_processes(record.id) == []
     until(servers[0].pids)
     assert len(servers[0].pids()) == 1
 
@@ -107,10 +109,10 @@ def test_a_crash_loop_ends_by_itself_where_nobody_is_left_to_end_it(
     state: Path, servers: list[Server]
 ) -> None:
     record = hurt(state, servers[0], "crash-loop", lives="150ms", down="50ms")
-    assert len(actor.left(record.id)) == 1
+    assert len(actor.describe_processes(record.id)) == 1
     undo.renew(state, record)  # for the last time, and no warden watches
     until(lambda: undo.expired(state, record))
-    until(lambda: actor.left(record.id) == [])
+    until(lambda: actor.describe_processes(record.id) == [])
     assert undo.heal(state, record.id).state == "clean"
     until(servers[0].pids)
 
@@ -157,7 +159,7 @@ def test_whoever_heals_ends_the_crash_loop_of_a_dead_injector(state: Path, serve
     injector.stdout.close()
 
     until(lambda: undo.records(state) == [])
-    assert actor.left(record.id) == []
+    assert actor.describe_processes(record.id) == []
     until(server.pids)
     end_warden(state)
 

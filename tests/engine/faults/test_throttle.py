@@ -65,10 +65,10 @@ def test_a_process_that_a_memory_limit_kills_runs_again(
         assert child.wait(120) == -9
         assert undo.effect(record).text == "ended under the limit of 64 MiB"
         assert undo.heal_and_wait(tmp_path, record.id).state == "clean"
-        assert len(processes.matching(str(script))) == 1
+        assert len(processes.find_by_command_line(str(script))) == 1
     finally:
         undo.heal_all(tmp_path)
-        for pid in processes.matching(str(script)):
+        for pid in processes.find_by_command_line(str(script)):
             with suppress(psutil.NoSuchProcess):
                 psutil.Process(pid).kill()
         child.wait()

@@ -81,8 +81,8 @@ def test_numbers_and_texts_are_read_at_once(
 ) -> None:
     lines = regular(value, key)
     slow: list[int] = []
-    kept = jsonl._take
-    monkeypatch.setattr(jsonl, "_take", lambda g, c, line: slow.append(line) or kept(g, c, line))
+    kept = jsonl._take_chunk
+    monkeypatch.setattr(jsonl, "_take_chunk", lambda g, c, line: slow.append(line) or kept(g, c, line))
     ops = in_both_ways(tmp_path / "h", lines, monkeypatch)
     assert len(ops) == 40
     assert slow == [1]  # the first way only

@@ -19,7 +19,7 @@ from engine.history.arrow_writer import Writer
 from engine.history.online import EventFeed
 from engine.records.samples import Outcome
 from engine.records.verdict import Verdict
-from engine.run.live_figures.live_checks import LiveChecks, certain
+from engine.run.live_figures.live_checks import LiveChecks, time_of_proof
 from tests.engine.checkers.test_checkers import in_sessions
 from tests.support.inputs import tiny
 
@@ -144,4 +144,8 @@ def test_a_run_tells_of_the_first_violation_while_its_history_grows(tmp_path: Pa
     assert alarm.first_violation() is None  # what comes at the same time would be concurrent
     violation = alarm.first_violation(final=True)
     assert violation
-    assert (violation[0], certain(violation[1]), alarm.first_violation()) == ("linearizable", ended, None)
+    assert (violation[0], time_of_proof(violation[1]), alarm.first_violation()) == (
+        "linearizable",
+        ended,
+        None,
+    )

@@ -91,14 +91,14 @@ def mark() -> Iterator[str]:
         pytest.skip(why)
     mark = uuid.uuid4().hex
     yield mark
-    assert cgroups.left(mark) == []
+    assert cgroups.remaining_groups(mark) == []
 
 
 @pytest.fixture
 def process(mark: str) -> Iterator[Obedient]:
     """A process in groups of its own, which the tests make, and not in those of whoever runs the tests."""
     process = Obedient()
-    made = {hierarchies.base(group) / f"test-{mark}" for group in homes(os.getpid()).values()}
+    made = {hierarchies.parent_for_new_group(group) / f"test-{mark}" for group in homes(os.getpid()).values()}
     for group in made:
         group.mkdir()
         (group / "cgroup.procs").write_text(str(process.pid))
@@ -117,14 +117,14 @@ def removed(group: Path) -> bool:
 
 
 def homes(pid: int) -> dict[str, Path | None]:
-    return {controller: hierarchies.place(pid, controller) for controller in cgroups.CONTROLLERS}
+    return {controller: hierarchies.group_directory(pid, controller) for controller in cgroups.CONTROLLERS}
 
 
 # What the kernel's files say
 
 
 def test_the_hierarchies_of_a_mixed_host_are_read() -> None:
-    mounts = hierarchies.mounts(HYBRID)
+    mounts = hierarchies.parse_mounts(HYBRID)
     assert [(m.at, m.root, m.version) for m in mounts] == [
         ("/sys/fs/cgroup/unified", "/", 2),
         ("/sys/fs/cgroup/cpu,cpuacct", "/", 1),
@@ -146,7 +146,7 @@ def test_the_hierarchies_of_a_mixed_host_are_read() -> None:
     ],
 )
 def test_the_groups_of_a_process_are_read_in_both_versions(text: str, groups: dict[str, str]) -> None:
-    assert hierarchies.paths(text) == groups
+    assert hierarchies.parse_group_paths(text) == groups
 
 
 def test_a_group_is_found_where_only_a_part_of_its_hierarchy_is_mounted(
@@ -154,10 +154,10 @@ def test_a_group_is_found_where_only_a_part_of_its_hierarchy_is_mounted(
 ) -> None:
     part = Mount(str(tmp_path), "/docker/4f", 1, frozenset({"rw", "memory"}))
     (tmp_path / "sub").mkdir()
-    monkeypatch.setattr(hierarchies, "mounted", lambda: [part])
+    monkeypatch.setattr(hierarchies, "mounted_hierarchies", lambda: [part])
     for path, group in [("/docker/4f/sub", tmp_path / "sub"), ("/docker", None), ("/../other", None)]:
-        monkeypatch.setattr(hierarchies, "paths", lambda text, path=path: {"memory": path})
-        assert hierarchies.place(1, "memory") == group
+        monkeypatch.setattr(hierarchies, "parse_group_paths", lambda text, path=path: {"memory": path})
+        assert hierarchies.group_directory(1, "memory") == group
 
 
 # A fake directory tree: no kernel behind it
@@ -177,29 +177,29 @@ def fake_v2(at: Path, **files: str) -> Path:
 
 def test_on_a_fake_tree_of_v2_our_group_is_beside_the_leaf_and_below_the_top(tmp_path: Path) -> None:
     leaf = fake_v2(tmp_path)
-    assert hierarchies.base(leaf) == leaf.parent
-    assert hierarchies.base(tmp_path) == tmp_path
+    assert hierarchies.parent_for_new_group(leaf) == leaf.parent
+    assert hierarchies.parent_for_new_group(tmp_path) == tmp_path
     (tmp_path / "cgroup.type").write_text("domain\n")  # as the top of a container's view
     with pytest.raises(Refused, match="topmost visible group"):
-        hierarchies.base(tmp_path)
+        hierarchies.parent_for_new_group(tmp_path)
 
 
 def test_on_a_fake_tree_of_v2_it_is_seen_where_a_controller_is_not_handed_down(tmp_path: Path) -> None:
     leaf = fake_v2(tmp_path)
     (leaf.parent / "cgroup.controllers").write_text("memory\n")
-    assert hierarchies.off(leaf.parent, "cpu") == [str(tmp_path), str(leaf.parent)]
-    assert hierarchies.off(leaf.parent, "memory") == [str(leaf.parent)]
-    assert hierarchies.off(tmp_path, "memory") == []
+    assert hierarchies.groups_without_controller(leaf.parent, "cpu") == [str(tmp_path), str(leaf.parent)]
+    assert hierarchies.groups_without_controller(leaf.parent, "memory") == [str(leaf.parent)]
+    assert hierarchies.groups_without_controller(tmp_path, "memory") == []
 
 
 def test_on_a_fake_tree_of_v2_limits_are_written_and_stricter_ones_stay(tmp_path: Path) -> None:
     leaf = fake_v2(tmp_path, cpu_max="max 100000\n", memory_max="max\n")
-    cgroups._limit(leaf, "cpu", 0.25)
-    cgroups._limit(leaf, "memory", 7 * MIB)
+    cgroups._set_limit(leaf, "cpu", 0.25)
+    cgroups._set_limit(leaf, "memory", 7 * MIB)
     assert (leaf / "cpu.max").read_text() == "25000 100000"
     assert (leaf / "memory.max").read_text() == str(7 * MIB)
-    cgroups._limit(leaf, "cpu", 1.0)
-    cgroups._limit(leaf, "memory", 9 * MIB)
+    cgroups._set_limit(leaf, "cpu", 1.0)
+    cgroups._set_limit(leaf, "memory", 9 * MIB)
     assert (leaf / "cpu.max").read_text() == "25000 100000"
     assert (leaf / "memory.max").read_text() == str(7 * MIB)
 
@@ -227,7 +227,7 @@ def test_a_throttled_process_gets_little_computing_time_and_all_of_it_again(
 
     process.driver.limit(captured, mark, 0.1, None)
 
-    [group] = cgroups.left(mark)
+    [group] = cgroups.remaining_groups(mark)
     until(lambda: throttled(Path(group)) > 5)
     began, used = time.monotonic(), burnt(process.pid)
     until(lambda: burnt(process.pid) - used > 0.05)
@@ -285,7 +285,9 @@ def test_what_is_forked_meanwhile_comes_back_too(process: Obedient, mark: str) -
     process.driver.limit(captured, mark, 0.5, 2**34)
     process.tell("fork")
     younger, _ = int(process.hear()), process.hear()
-    assert len(cgroups.left(mark)) == len({hierarchies.base(g) for g in before.values() if g})
+    assert len(cgroups.remaining_groups(mark)) == len(
+        {hierarchies.parent_for_new_group(g) for g in before.values() if g}
+    )
     for pid in (process.pid, elder, younger):
         assert all(group.name == f"chaosboard-{mark}" for group in homes(pid).values() if group)
 
@@ -299,7 +301,7 @@ def test_only_what_carries_the_mark_is_removed(process: Obedient, mark: str) -> 
     captured = process.driver.capture_limits(process.node)
     process.driver.limit(captured, mark, 0.5, None)
     process.driver.unlimit(captured, uuid.uuid4().hex)
-    assert cgroups.left(mark)
+    assert cgroups.remaining_groups(mark)
     process.driver.unlimit(captured, mark)
 
 
@@ -316,7 +318,7 @@ def test_healing_a_throttle_in_another_process_needs_only_the_record(
     output = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     assert "is in its own control groups again" in output
     assert homes(process.pid) == before
-    assert cgroups.left(record.id) == []
+    assert cgroups.remaining_groups(record.id) == []
 
 
 @pytest.mark.systems
@@ -343,13 +345,13 @@ while True:
 """
     injector = subprocess.Popen([sys.executable, "-c", script], stdout=subprocess.PIPE, text=True, cwd=ROOT)
     id = injector.stdout.readline().strip()
-    assert cgroups.left(id)
+    assert cgroups.remaining_groups(id)
     injector.kill()
     injector.communicate()
 
     until(lambda: undo.records(state) == [], undo.LEASE + 30)
 
-    assert cgroups.left(id) == []
+    assert cgroups.remaining_groups(id) == []
     assert homes(process.pid) == before
     assert status(identity(process.pid)) != "gone"
     end_warden(state)
@@ -360,8 +362,10 @@ def test_in_a_real_hierarchy_of_v2_processes_move_beside_their_leaf_and_come_bac
     mark: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """With any controller that v2 has here: where v1 holds cpu and memory, only others are left to v2."""
-    top = next((Path(m.at) for m in hierarchies.mounted() if m.version == 2 and m.root == "/"), None)
-    free = sorted({"hugetlb", "misc", "rdma", "memory"} & set(hierarchies.counted_by(top) if top else []))
+    top = next(
+        (Path(m.at) for m in hierarchies.mounted_hierarchies() if m.version == 2 and m.root == "/"), None
+    )
+    free = sorted({"hugetlb", "misc", "rdma", "memory"} & set(hierarchies.controllers_of(top) if top else []))
     if not top or not free:
         pytest.skip("no hierarchy of v2 is mounted here with a controller that is free")
     monkeypatch.setattr(cgroups, "CONTROLLERS", (free[0],))
@@ -372,13 +376,13 @@ def test_in_a_real_hierarchy_of_v2_processes_move_beside_their_leaf_and_come_bac
     (branch / "leaf" / "cgroup.procs").write_text(str(process.pid))
     try:
         captured = cgroups.capture([process.pid])
-        made = cgroups._make(captured, free[0], mark)
-        cgroups._fill(made, lambda: {process.pid})
+        made = cgroups._create_group(captured, free[0], mark)
+        cgroups._move_all_into(made, lambda: {process.pid})
         assert made == branch / f"chaosboard-{mark}"
-        assert hierarchies.place(process.pid, free[0]) == made
-        assert free[0] in hierarchies.counted_by(made)
-        cgroups.unlimit(captured, mark)
-        assert hierarchies.place(process.pid, free[0]) == branch / "leaf"
+        assert hierarchies.group_directory(process.pid, free[0]) == made
+        assert free[0] in hierarchies.controllers_of(made)
+        cgroups.remove_limits(captured, mark)
+        assert hierarchies.group_directory(process.pid, free[0]) == branch / "leaf"
         assert (top / "cgroup.subtree_control").read_text() == handed_down
         assert (branch / "cgroup.subtree_control").read_text().split() == []
     finally:
@@ -392,8 +396,8 @@ def test_in_a_real_hierarchy_of_v2_processes_move_beside_their_leaf_and_come_bac
 
 @pytest.mark.systems
 def test_a_read_only_mount_and_a_missing_right_are_told_in_words(mark: str) -> None:
-    base = hierarchies.base(next(group for group in homes(os.getpid()).values() if group))
-    at = next(m.at for m in hierarchies.mounted() if str(base).startswith(m.at))
+    base = hierarchies.parent_for_new_group(next(group for group in homes(os.getpid()).values() if group))
+    at = next(m.at for m in hierarchies.mounted_hierarchies() if str(base).startswith(m.at))
     output = asked(["unshare", "-m", "sh", "-c", f'mount -o remount,bind,ro {at} && exec "$@"', "sh"], "")
     assert "mounted read-only" in output
     assert "need root" in asked([], "os.setresuid(65534, 65534, 65534)")

@@ -13,7 +13,7 @@ import pytest
 from engine.errors import Refused
 from engine.host.network import ports
 from engine.host.restarting import respawn
-from engine.host.restarting.command_lines import given
+from engine.host.restarting.command_lines import read_original_command
 from tests.support.harness.deadline import until
 
 pytestmark = pytest.mark.systems
@@ -48,7 +48,7 @@ def test_nginx_is_started_again_with_its_own_arguments(nginx: int, tmp_path: Pat
     respawn.start(how)
     until(lambda: int((tmp_path / "nginx.pid").read_text() or nginx) != nginx)
     again = int((tmp_path / "nginx.pid").read_text())
-    until(lambda: given(again) == (how["argv"], how["environ"]))
+    until(lambda: read_original_command(again) == (how["argv"], how["environ"]))
 
 
 @pytest.fixture
@@ -71,12 +71,12 @@ def redis(request: pytest.FixtureRequest, tmp_path: Path, port: int) -> Iterator
 
 @pytest.mark.parametrize("redis", ["file"], indirect=True)
 def test_redis_is_started_again_with_its_configuration(redis: int, tmp_path: Path) -> None:
-    assert given(redis).argv[:2] == ["redis-server", str(tmp_path / "redis.conf")]
+    assert read_original_command(redis).argv[:2] == ["redis-server", str(tmp_path / "redis.conf")]
 
 
 @pytest.mark.parametrize("redis", ["arguments"], indirect=True)
 def test_redis_without_a_configuration_tells_its_options(redis: int) -> None:
-    argv = given(redis).argv
+    argv = read_original_command(redis).argv
     assert argv[0] == "redis-server"
     assert argv[argv.index("--maxmemory") + 1] == str(100 << 20)
     assert argv[argv.index("--save") + 1] == ""
@@ -93,5 +93,5 @@ def test_an_intact_command_line_is_taken_as_it_is() -> None:
     with subprocess.Popen(
         [sys.executable, "-c", "input()", "a b"], stdin=subprocess.PIPE, env={"A": "b c"}
     ) as server:
-        until(lambda: given(server.pid).argv[-1:] == ["a b"])
-        assert given(server.pid).environ["A"] == "b c"
+        until(lambda: read_original_command(server.pid).argv[-1:] == ["a b"])
+        assert read_original_command(server.pid).environ["A"] == "b c"

@@ -33,7 +33,7 @@ class TestRoom:
         self, tmp_path: Path, files: tuple[str, str, str]
     ) -> None:
         container = group(tmp_path / "web", files, 400, 400, 100, 150, 30, 50)
-        assert cgroups.room([container]) == 220 * MIB
+        assert cgroups.memory_left([container]) == 220 * MIB
         assert reserves.container_spare([container]) == 200 * MIB
 
     def test_the_limit_of_the_pod_holds_for_a_container_without_one(

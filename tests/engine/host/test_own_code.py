@@ -7,7 +7,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from engine.host.code.own_code import launched, packages
+from engine.host.code.own_code import launched_jar_name, packages
 
 JARS = {  # the main class, and the classes
     "fat.jar": ("com.shop.web.Main", "com/shop/web/Main com/shop/prices/A com/unheard/A okhttp3/A"),
@@ -80,4 +80,4 @@ def test_libraries_and_launchers_are_not_own(
     monkeypatch.setattr(psutil.Process, "cmdline", lambda _: command.split())
     monkeypatch.setattr(psutil.Process, "environ", lambda _: {})
     assert packages(os.getpid()) == own
-    assert launched(os.getpid()) == ("orchard" if "orchard" in command else "")
+    assert launched_jar_name(os.getpid()) == ("orchard" if "orchard" in command else "")

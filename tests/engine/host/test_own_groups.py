@@ -25,10 +25,13 @@ def test_the_limits_of_a_group_are_lowered_in_place_and_put_back(groups: dict) -
     in_place.lower(groups, limits, set(), 0.05, 64 << 20)
     assert group_limits.read(limits) == (0.05, 64 << 20)
     captured = {"family": [{"pid": 7}], "own": limits}
-    assert process_limits.unlimited(captured, "").gone is False
+    assert process_limits.verify_limits_restored(captured, "").gone is False
     in_place.restore(groups, limits)
     assert group_limits.read(limits) == (0.8, 200 << 20)
-    assert process_limits.unlimited(captured, "").text == "solo.scope has the limits that it had before"
+    assert (
+        process_limits.verify_limits_restored(captured, "").text
+        == "solo.scope has the limits that it had before"
+    )
 
 
 def test_a_group_with_other_processes_is_limited_only_for_the_main_process_of_its_unit(groups: dict) -> None:
@@ -49,11 +52,13 @@ def test_a_restart_keeps_the_limits_of_a_scope_that_has_no_manager(
     name: str, settings: str, limits: list[str] | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / name).write_text(f"[Scope]\n{settings}")
-    monkeypatch.setattr(scopes, "_path", lambda pid: Path("/user.slice/user@1000.service/app.slice", name))
-    monkeypatch.setattr(scopes, "_file", lambda scope: tmp_path / scope["name"])
-    scope = scopes.of(1)
+    monkeypatch.setattr(
+        scopes, "_cgroup_path", lambda pid: Path("/user.slice/user@1000.service/app.slice", name)
+    )
+    monkeypatch.setattr(scopes, "_unit_file", lambda scope: tmp_path / scope["name"])
+    scope = scopes.scope_with_limits(1)
     assert scope == (limits and {"name": name, "slice": "app.slice", "uid": 1000, "limits": limits})
-    assert process_limits.lost_scope(scope, 1) is None
+    assert process_limits.check_scope_lost(scope, 1) is None
     (tmp_path / name).unlink()
     if scope:
-        assert "without MemoryMax=200 and TasksMax=50" in process_limits.lost_scope(scope, 1).text
+        assert "without MemoryMax=200 and TasksMax=50" in process_limits.check_scope_lost(scope, 1).text

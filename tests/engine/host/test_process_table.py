@@ -17,7 +17,7 @@ def test_a_reading_is_not_overwritten_by_another_one(monkeypatch):
             yield process
 
     monkeypatch.setattr(psutil, "process_iter", interrupted)
-    assert os.getpid() not in processes.matching("python")
+    assert os.getpid() not in processes.find_by_command_line("python")
     assert (psutil.Process(), os.getcwd()) in processes.each_with("cwd")
 
 

@@ -46,7 +46,7 @@ def test_relative_paths_show_where_a_process_began(
         (root / file).touch()
     (root / "link").symlink_to("pg/data")
     environ = {name: str(root / value) if name == "PWD" else value for name, value in environ.items()}
-    assert start_directory.of(line.split(), environ, str(root / cwd)) == str(root / first)
+    assert start_directory.find_start_directory(line.split(), environ, str(root / cwd)) == str(root / first)
 
 
 @pytest.mark.systems

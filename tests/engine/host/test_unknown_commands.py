@@ -252,6 +252,6 @@ def test_a_crash_loop_ends_with_its_first_failed_start(
     start("exec python3 app.py")
     (folder / "broken").touch()
     loop = injected(state, one_process(port), "one", "crash-loop", lives="200ms", down="10ms")
-    until(lambda: not actor.left(loop.record.id))
+    until(lambda: not actor.describe_processes(loop.record.id))
     (folder / "broken").unlink()
     loop.roll_back()

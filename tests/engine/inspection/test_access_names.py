@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from engine.drivers.ssh.place import library
+from engine.drivers.ssh.place import import_asyncssh
 from engine.inspection import access
 from engine.inspection.access import NodeAccess
 from engine.target import Node, Target
@@ -40,7 +40,7 @@ def ssh(tmp_path, monkeypatch):
 )
 def test_a_host_gets_the_name_by_which_ssh_knows_its_address(ssh, name, config, known, host):
     (ssh / "config").write_text(config)
-    key = library().generate_private_key("ssh-ed25519").export_public_key().decode()
+    key = import_asyncssh().generate_private_key("ssh-ed25519").export_public_key().decode()
     (ssh / "known_hosts").write_text(known and f"{known} {key}")
     service = Target("pg", (Node(name, "198.51.100.2:5432"), Node("here", "127.0.0.1:5432")), "postgres")
     assert access.ssh_hosts(service) == {name: host}

@@ -26,7 +26,7 @@ from engine.inspection import Discovered, discover, discovery
 from engine.inspection.configuration.programs import plain_name, service_name
 from engine.inspection.dependencies import call_learning
 from engine.inspection.dependencies.call_map import _runs_code_of
-from engine.inspection.dependencies.served_url import serving
+from engine.inspection.dependencies.served_url import service_at_url
 from engine.inspection.dependency_settings import web_backends
 from engine.target import Node, Target
 from tests.support.harness.deadline import until
@@ -152,7 +152,7 @@ def test_an_app_of_pm2_that_calls_only_web_services_is_no_script(
 
 
 def test_a_service_out_of_sight_is_said_to_be_unwatched() -> None:
-    with call_learning.watching(Target("shop", (Node("n1", "shop.example.test:80"),))) as watch:
+    with call_learning.watch_calls(Target("shop", (Node("n1", "shop.example.test:80"),))) as watch:
         assert not watch.is_on
     assert call_learning.learn(watch).notes == (
         "The calls of shop were not watched: chaosboard can't find their processes on this host.",
@@ -164,7 +164,7 @@ def test_a_connection_of_a_process_to_itself_is_no_dependency() -> None:
         lent = pair.server_address[1]
     with stack.started("store", port := ports.choose(1)[0]) as process:
         connects = tuple(
-            Connect([process.pid], host_networks.home("self"), "127.0.0.1", to) for to in (lent, 9)
+            Connect([process.pid], host_networks.inode_or_zero("self"), "127.0.0.1", to) for to in (lent, 9)
         )
         node = Node("n1", f"127.0.0.1:{port}", control="process", control_params={"port": port})
         watch = call_learning.Watch(Target("web", (node,)), (), record=Record(connects))
@@ -173,7 +173,7 @@ def test_a_connection_of_a_process_to_itself_is_no_dependency() -> None:
 
 def test_the_port_mapper_of_an_erlang_node_is_no_dependency(tmp_path: Path) -> None:
     (tmp_path / "epmd").symlink_to("/bin/cat")
-    (port,), home = ports.choose(1), host_networks.home("self")
+    (port,), home = ports.choose(1), host_networks.inode_or_zero("self")
     with (
         stack.started("store", port) as process,
         subprocess.Popen([tmp_path / "epmd"], stdin=subprocess.PIPE) as mapper,
@@ -195,7 +195,7 @@ def test_the_name_in_a_client_hello_is_read_and_never_a_part_of_it() -> None:
 def test_a_url_leads_to_its_process_and_any_other_to_a_plain_address() -> None:
     (port,) = ports.choose(1)
     with stack.started("store", port) as process:
-        found = serving(f"http://localhost:{port}/health")
+        found = service_at_url(f"http://localhost:{port}/health")
         assert str(process.pid) in found.about
     (node,) = found.service.nodes
     assert (node.address, node.control, node.control_params) == (
@@ -204,9 +204,9 @@ def test_a_url_leads_to_its_process_and_any_other_to_a_plain_address() -> None:
         {"port": port},
     )
     assert (found.service.kind, found.service.connection.path) == ("http", "/health")
-    assert serving(f"http://127.0.0.1:{port}").service.nodes[0].control == ""
+    assert service_at_url(f"http://127.0.0.1:{port}").service.nodes[0].control == ""
     with pytest.raises(BadInput, match="full URL"):
-        serving("localhost:80")
+        service_at_url("localhost:80")
 
 
 @pytest.mark.parametrize(

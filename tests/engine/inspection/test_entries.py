@@ -95,9 +95,9 @@ def test_two_balancers_are_named_after_what_is_behind_them() -> None:
     behind = [port("shop", 80, "http"), port("pg1", 5432)]
     web, database = balancer(1, "http", "shop:80"), balancer(2, "postgres", "pg1:5432")
     for fronts in ([web, database], [database, web]):
-        names = discovery._names([*fronts, *behind])
+        names = discovery._name_groups([*fronts, *behind])
         assert (names["shop-haproxy"], names["pg1-haproxy"]) == (web, database)
-    assert "haproxy" in discovery._names([database, *behind])
+    assert "haproxy" in discovery._name_groups([database, *behind])
 
 
 def test_the_port_for_writes_of_its_own_cluster_is_proposed() -> None:

@@ -66,7 +66,7 @@ def test_a_replica_names_the_servers_and_their_sentinels(redis, remote):
 def called_store(port: int, *others: Target) -> Target | None:
     """Returns the store that is found behind a worker which calls only this port."""
     with caller([f"127.0.0.1:{port}"]) as app:
-        home, pid = networks.home("self"), app.nodes[0].control_params["pid"]
+        home, pid = networks.inode_or_zero("self"), app.nodes[0].control_params["pid"]
         listener = Listener(sorted(listeners(port)), home, "127.0.0.1", port)
         record = Record((Connect([pid], home, "127.0.0.1", port),), (listener,))
         found = call_learning.learn(call_learning.Watch(app, others, record=record)).found
@@ -173,7 +173,7 @@ def test_consul_is_one_service_with_a_leader_and_without_dependencies(tmp_path: 
             )
         )
         for node in document["nodes"]:
-            with call_learning.watching(Target.from_dict(document | {"nodes": [node]})) as watch:
+            with call_learning.watch_calls(Target.from_dict(document | {"nodes": [node]})) as watch:
                 pass
             assert call_learning.learn(watch, ask=False).dependencies == ()
 

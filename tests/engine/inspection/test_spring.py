@@ -198,7 +198,7 @@ def test_init_takes_the_addresses_of_the_settings_for_calls_unless_nothing_liste
     start: Start,
 ) -> None:
     start({"application.properties": "spring.data.redis.port=1\nspring.rabbitmq.port=2"})
-    record = Record(listeners=(Listener([], networks.home("self"), "0.0.0.0", 1),))
+    record = Record(listeners=(Listener([], networks.inode_or_zero("self"), "0.0.0.0", 1),))
     assert [(each.host, each.port) for each in Places(record).configured([os.getpid()])] == [("127.0.0.1", 1)]
 
 

@@ -12,7 +12,7 @@ from engine.__main__ import main
 from engine.clients.application import access_to
 from engine.errors import BadInput
 from engine.inspection.members import from_outside, to_pods
-from engine.inspection.ports.protocols import answered
+from engine.inspection.ports.protocols import run_in_thread
 from engine.target import urls
 from tests.support.databases.logins import started
 from tests.support.kubernetes.fixtures import server, state
@@ -109,7 +109,7 @@ def test_clients_ask_sentinel_sidecars_through_their_service(stores: Stores) -> 
         sentinels, servers = (one.service for one in inspection.read(url))
         assert (servers.name, servers.entry, servers.depends_on) == ("cache", "", ("cache-sentinel",))
         assert [node.port for node in sentinels.nodes] == [stores.sentinel_port] * 2
-        route = answered(access_to(servers, [sentinels], live=False)).route
+        route = run_in_thread(access_to(servers, [sentinels], live=False)).route
         assert (route.addresses, bool(route.sentinels)) == ((f"127.2.0.3:{stores.sentinel_port}",), True)
 
 
@@ -189,7 +189,7 @@ def test_the_secrets_of_a_printed_url_are_asked_for() -> None:
     )
     assert "one" not in url
     assert "two" not in url
-    read = urls.read(urls.filled(url, lambda name: f"{name} @/#%41"))
+    read = urls.read(urls.fill_placeholders(url, lambda name: f"{name} @/#%41"))
     expected = urls.read(
         "redis+sentinel://:password%20%40%2F%23%2541@s.shop:2/orders?sentinel_password=sentinel_password%20%40%2F%23%2541"
     )

@@ -10,7 +10,7 @@ from engine import inspection
 from engine.formats.json_object import Json
 from engine.inspection import Discovered
 from engine.inspection.discovery import _services
-from engine.inspection.workloads.hosts import named
+from engine.inspection.workloads.hosts import named_hosts
 from engine.wire import agent
 from tests.support.kubernetes.fixtures import server, state
 from tests.support.kubernetes.shop import FOLDER
@@ -86,11 +86,11 @@ def test_a_dependency_is_what_the_settings_lead_to(container: Json) -> None:
     ],
 )
 def test_the_usual_forms_of_an_address(value: str, hosts: set[tuple[str, int, str]]) -> None:
-    assert {host[:3] for host in named({"SETTING": value}, ())} == hosts
+    assert {host[:3] for host in named_hosts({"SETTING": value}, ())} == hosts
 
 
 def test_a_host_gets_the_port_beside_it() -> None:
-    found = named(
+    found = named_hosts(
         {"MAIL_SERVER_HOST": "mail", "MAIL_SERVER_PORT": "25", "PGHOST": "db", "PGPORT": "6432"}, ()
     )
     assert {host[:2] for host in found} == {("mail", 25), ("db", 6432)}

@@ -81,5 +81,5 @@ def test_only_a_recovery_without_any_failure_ends_early(folder: Path, app: Appli
     assert (first.impact, first.time_to_recover_from_healed) == ("unaffected", 0)
     assert (second.impact, second.recovered) == ("failed", True)
     assert result.phases[-2].end - result.faults[1].healed_at >= 10
-    passes = recorded.measured(samples.load(folder / "run" / recorded.PASSES))
+    passes = recorded.measured_passes(samples.load(folder / "run" / recorded.PASSES))
     assert np.diff(np.sort(passes["scheduled"])).min() < 0.9 * NS

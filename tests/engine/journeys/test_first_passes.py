@@ -191,7 +191,9 @@ async def test_passes_are_sent_until_a_reset_pool_has_healed(
     app.routes["POST /orders"] = lambda asked: Answer(500) if next(stale, False) else app.shop(asked)
     load = await start("db")
     assert (load["reset"], load["failed_after_reset"], logins_at(app)) == (["db"], 13, 4)
-    assert "reset the connections to db for its link proxy. 13 requests" in own_resets.note(tmp_path / "run0")
+    assert "reset the connections to db for its link proxy. 13 requests" in own_resets.describe_failed_passes(
+        tmp_path / "run0"
+    )
 
 
 @pytest.mark.slow
@@ -207,7 +209,7 @@ async def test_an_application_that_never_heals_is_not_called_broken_without_a_fa
 
 def test_only_the_next_run_expects_a_stale_pool(app: Application, tmp_path: Path) -> None:
     own_resets.remember(tmp_path, [app.service()], ["db"])
-    taken = [own_resets.take(tmp_path, [app.service(name)]) for name in ("other", "shop", "shop")]
+    taken = [own_resets.take_remembered(tmp_path, [app.service(name)]) for name in ("other", "shop", "shop")]
     assert taken == [[], ["db"], []]
 
 
@@ -271,7 +273,7 @@ async def test_the_first_fault_waits_for_a_pass_that_the_reading_before_it_has_d
         said.append("passed")
 
     monkeypatch.setattr(track.effects[0], "read_early", read_early)
-    monkeypatch.setattr(journey_generator, "say", said.append)
+    monkeypatch.setattr(journey_generator, "tell_parent", said.append)
     generator._open[delayed_pass := asyncio.create_task(delayed())] = now_ns()
     await generator._read_early()
     await delayed_pass

@@ -16,7 +16,7 @@ from engine.judge.headline import reasons
 from engine.judge.journey_outcomes.journey_effects import Words
 from engine.judge.result import Result
 from engine.judge.result_parts.journey_result import wrong_marks
-from engine.records.causes import reworded
+from engine.records.causes import with_same_cause
 from engine.records.samples import Status, Writer
 
 S = 10**9
@@ -93,7 +93,7 @@ def judged(
             0,
             flags,
             status,
-            reworded(error, f"POST /orders: {error}") if status else "",
+            with_same_cause(error, f"POST /orders: {error}") if status else "",
         )
     checks.close()
     writer.close()

@@ -34,7 +34,7 @@ async def test_a_slow_application_is_told_from_a_full_one(
         sent.append(at_once)
         return math.ceil(at_once / threads) * seconds
 
-    assert (await capacity_search.lacking(5, serve), sum(sent)) == (capacity, passes)
+    assert (await capacity_search.measure_low_capacity(5, serve), sum(sent)) == (capacity, passes)
 
 
 @pytest.mark.parametrize(

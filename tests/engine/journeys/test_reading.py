@@ -5,11 +5,11 @@ import pytest
 
 from engine.errors import BadInput
 from engine.experiment import Experiment, journeys
-from engine.experiment.privileges import of_experiment
+from engine.experiment.privileges import privileges_needed
 from engine.formats import document
 from engine.formats.json_object import Json
 from engine.target import Target
-from engine.target.local_paths import anchored
+from engine.target.local_paths import with_absolute_paths
 
 WRITTEN = """
 name: orders
@@ -55,7 +55,7 @@ def test_an_experiment_writes_its_journeys_back_and_needs_no_probe() -> None:
     assert [state.kind for state in experiment.steady_state] == ["http"]
     assert (experiment.targets[0].depends_on, experiment.targets[0].optional) == (("db",), ("db",))
     assert experiment.journey_services == ("db",)
-    assert [(p.where, p.kind, p.name) for p in of_experiment(experiment)] == [
+    assert [(p.where, p.kind, p.name) for p in privileges_needed(experiment)] == [
         ("journeys.0.setup.0", "secret", "env:SHOP_PASSWORD"),
         ("journeys.0.steps.1", "secret", "file:/run/key"),
         ("journeys.0.effects.3.command", "program", "grep"),
@@ -113,11 +113,11 @@ def test_secrets_are_sealed_wherever_they_stand() -> None:
         {"post": "/b", "form": {"user": "anna", "client_secret": "s3cret"}},
         {"post": "/c", "body": "<password>s3cret</password>"},
     ]
-    sealed = journeys.sealed(service("shop", journeys=[{"name": "login", "steps": steps}]))
+    sealed = journeys.seal_journeys(service("shop", journeys=[{"name": "login", "steps": steps}]))
 
     assert "s3cret" not in json.dumps(sealed.to_dict())
-    assert journeys.sealed(sealed) == sealed
-    assert journeys.of_service(sealed)[0].line == "POST /a?api_key=…&page=2, POST /b, POST /c"
+    assert journeys.seal_journeys(sealed) == sealed
+    assert journeys.stored_journeys_of(sealed)[0].line == "POST /a?api_key=…&page=2, POST /b, POST /c"
 
 
 def test_a_body_is_not_taken_for_the_paths_of_a_service(
@@ -125,7 +125,7 @@ def test_a_body_is_not_taken_for_the_paths_of_a_service(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     shop = service("shop", journeys=[{"name": "put", "steps": [{"put": "/", "json": {"key": "a"}}]}])
-    assert anchored(shop) == shop
+    assert with_absolute_paths(shop) == shop
 
 
 def test_a_run_has_the_journeys_of_the_target_the_watched_and_the_dependents() -> None:

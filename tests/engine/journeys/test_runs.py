@@ -69,7 +69,7 @@ def wait_for_failures(folder: Path) -> None:
     since = now_ns()
 
     def failed() -> int:
-        passes = recorded.measured(samples.load(folder / "run" / recorded.PASSES))
+        passes = recorded.measured_passes(samples.load(folder / "run" / recorded.PASSES))
         return int(((passes["scheduled"] > since) & (passes["status"] != samples.Status.OK)).sum())
 
     until(lambda: failed() >= 3)

@@ -90,7 +90,7 @@ async def test_a_form_whose_token_works_once_is_no_duplicate(
     arrow = mock.AsyncMock(**{"since.return_value": [{"hit": True}]})
     traced = tracing.Traced({"id": 1, "at": 0, "took": 0, "pass_took": 1}, arrow, visitor, "POST /form")
     trier = Trier([arrow], mock.Mock())
-    await trier.of_pass(traced, tried := trier.blank(traced, "response-lost"), isolated=False)
+    await trier.try_in_pass(traced, tried := trier.new_try(traced, "response-lost"), isolated=False)
     await visitor.track.player.close()
     assert app.orders.count(tried["mark"]) == copies
 
@@ -109,7 +109,7 @@ async def test_a_text_that_is_as_short_without_a_fault_was_not_cut(app, tmp_path
     arrow = mock.AsyncMock(**{"since.return_value": [{"hit": True, "name": "SELECT", "cut": "half"}]})
     traced = tracing.Traced({"id": 1, "at": 0, "took": 0, "pass_took": 1}, arrow, visitor, "SELECT")
     trier = Trier([arrow], mock.Mock())
-    await trier.of_pass(traced, tried := trier.blank(traced, "response-cut"), isolated=False)
+    await trier.try_in_pass(traced, tried := trier.new_try(traced, "response-cut"), isolated=False)
     await visitor.track.player.close()
     assert (tried["first"]["loss"], bool(tried["first"]["request"])) == (loss, bool(loss))
 
@@ -128,7 +128,7 @@ async def test_the_answer_that_invites_a_mail_is_never_cut(app, tmp_path):
         "ended": 2,
     }
     trace = (visitor.new(), [(arrow, exchange | {"name": name}) for name in ("DATA (start)", "DATA")])
-    calls = tracing._common(visitor, [trace] * 3)
+    calls = tracing._calls_in_every_pass(visitor, [trace] * 3)
     assert ["response-cut" in each.call["faults"] for each in calls] == [False, True]
 
 
@@ -148,5 +148,5 @@ async def test_a_call_that_ends_before_another_in_each_pass_does_so_in_the_media
             for name, (first, last) in times.items()
         ]
         traces.append((visit, own))
-    charge, parcel = (each.call for each in tracing._common(visitor, traces))
+    charge, parcel = (each.call for each in tracing._calls_in_every_pass(visitor, traces))
     assert charge["at"] < charge["at"] + charge["took"] < parcel["at"]

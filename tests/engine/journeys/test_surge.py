@@ -22,7 +22,7 @@ DOCUMENT = {"name": "it", "target": "shop", "steady_state": [{"probe": "tcp"}], 
 def test_a_surge_is_written_as_it_was_read() -> None:
     experiment = Experiment.from_dict({**DOCUMENT, "surge": {"factor": 2.5}})
     assert experiment.to_dict()["surge"] == {"factor": 2.5, "hold": "20s"}
-    assert [state.every for state in journeys.states(experiment)] == [0.2]
+    assert [state.every for state in journeys.journey_states(experiment)] == [0.2]
 
 
 @pytest.mark.parametrize(
@@ -46,7 +46,7 @@ def test_an_application_that_recovers_only_at_the_usual_rate_gets_that_rate(
     folder: Path, app: Application
 ) -> None:
     def gaps() -> list[int]:
-        passes = recorded.measured(samples.load(folder / "run" / recorded.PASSES))
+        passes = recorded.measured_passes(samples.load(folder / "run" / recorded.PASSES))
         return list(np.diff(np.sort(passes["scheduled"])))
 
     def overloaded(asked: Asked) -> Answer:

@@ -10,7 +10,7 @@ from engine.checkers.rw_register import RwRegister
 from engine.experiment import Experiment
 from engine.history import History
 from engine.judge.availability.recovery import Recovery as Measured
-from engine.judge.expectations import clean, expectations, measured
+from engine.judge.expectations import clean, expectations, judge_coverage
 from engine.judge.fault_effects.traffic import in_words
 from engine.judge.headline import details, headline
 from engine.judge.recording import Recording
@@ -178,8 +178,8 @@ def test_the_line_below_the_headline_counts_faults_expectations_and_lost_writes(
 
 
 def test_a_run_of_which_a_busy_machine_saw_too_little_is_inconclusive() -> None:
-    assert measured([Gap(1.0, 3.5), Gap(5.0, 6.0)], 10.0).verdict is HELD
-    found = measured([Gap(1.0, 3.0), Gap(5.0, 9.0)], 10.0)
+    assert judge_coverage([Gap(1.0, 3.5), Gap(5.0, 6.0)], 10.0).verdict is HELD
+    found = judge_coverage([Gap(1.0, 3.0), Gap(5.0, 9.0)], 10.0)
     assert (found.verdict, found.headline) == (
         UNKNOWN,
         "Not measured: this machine was too busy for 6.00 s",

@@ -45,5 +45,5 @@ def test_each_end(
     recorded = {"status": status, "ended": ended * 10**9, "interrupted": interrupted, "output": ""}
     state.write(tmp_path / load_command.FILE, {} if status is None else recorded)
     run = Recording(tmp_path, Experiment.from_dict(DOCUMENT), Target("shop", ()), events)
-    (judgement,) = load_command.judged(run)
+    (judgement,) = load_command.judge_load(run)
     assert (judgement.verdict, headline in judgement.headline) == (verdict, True)

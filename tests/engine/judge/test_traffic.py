@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from engine.history import History, Op
-from engine.judge.availability.readings import of_operations
+from engine.judge.availability.readings import operation_readings
 from engine.judge.fault_effects.traffic import OPERATIONS, in_words, traffic
 from engine.judge.result import Fault, Traffic
 from engine.records.samples import Outcome
@@ -88,5 +88,5 @@ def test_operations_resume_with_the_first_that_is_acknowledged() -> None:
         Op(i, 1, "add", i, invoked=t * MS, completed=(t + 1) * MS, outcome=Outcome.OK)
         for i, t in ((91, 700), (92, 710))
     ]
-    (row,) = traffic(FAULT, {OPERATIONS: of_operations(History(ops))}, ns).traffic
+    (row,) = traffic(FAULT, {OPERATIONS: operation_readings(History(ops))}, ns).traffic
     assert (row.of, row.resumed_at, row.after) == (OPERATIONS, 0.701, 0.221)

@@ -13,7 +13,7 @@ from engine.errors import BadInput
 from engine.experiment import Experiment
 from engine.formats.json_object import Json
 from engine.judge import judge
-from engine.judge.headline import missed, reasons
+from engine.judge.headline import failed_judgements, reasons
 from engine.judge.result import Result
 from engine.judge.users import fault_words, user_probes
 from engine.records.samples import Status
@@ -170,7 +170,7 @@ def test_the_first_error_ends_the_time_to_detect(tmp_path: Path, name: str) -> N
 def test_lost_writes_come_before_users_with_a_plain_proof_and_the_setting(tmp_path: Path) -> None:
     result = recorded("lost", tmp_path, expect=LIMITS)
     assert result.headline == "54 of 90 acknowledged writes lost when cache was killed"
-    assert [row.name for row in missed(result)] == ["set", "impact"]
+    assert [row.name for row in failed_judgements(result)] == ["set", "impact"]
     proof = result.checks[0].stories[0].sentences
     assert re.fullmatch(r"Write #\d+ of client \d was acknowledged at [\d.]+ s\.", proof[0])
     assert "appendonly" in list_next_steps(result, "redis", (), nodes=("primary", "replica"))[0].code

@@ -45,7 +45,7 @@ def scenes(tmp_path_factory):
 
 
 def first_screen(result):
-    pills = [text.shown(result.verdict), impact_label(result.impact, result.impact_basis)]
+    pills = [text.display_word(result.verdict), impact_label(result.impact, result.impact_basis)]
     figures = {tile.name: [tile.value, *tile.notes] for tile in tiles(result).values()}
     return Screen(result.headline, pills, figures, result.outage_end_text)
 

@@ -177,7 +177,11 @@ class TestKindOfAnotherPackage:
         assert "ports" in skipped.why
 
     def test_a_probe_without_a_kind_is_still_a_type_that_is_discovered(self) -> None:
-        assert (kind_of(["/bin/bared"]), kind_at(7002), kinds.of("bare")) == ("bare", "bare", kinds.Kind())
+        assert (kind_of(["/bin/bared"]), kind_at(7002), kinds.facts_of("bare")) == (
+            "bare",
+            "bare",
+            kinds.Kind(),
+        )
         assert "bare" in probes.kinds()
 
     def test_it_is_found_by_its_knock(self, serve: Serve) -> None:
@@ -239,4 +243,4 @@ def test_joined_nodes_keep_no_selector_that_finds_only_some() -> None:
 
 def test_a_former_leader_of_an_uninstalled_kind_stays_down() -> None:
     with pytest.raises(Refused, match="service type gone is unknown"):
-        former_leaders.command({"led": {"kind": "gone", "followers": {"a:1": "n2"}}}, ["server"])
+        former_leaders.safe_start_command({"led": {"kind": "gone", "followers": {"a:1": "n2"}}}, ["server"])

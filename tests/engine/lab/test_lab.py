@@ -71,7 +71,7 @@ def test_sentinels_replace_a_killed_primary_which_comes_back_as_a_replica(
 
 
 def test_the_processes_carry_the_mark_but_are_no_part_of_the_board(etcd_cluster: Cluster) -> None:
-    marked = processes.marked(etcd_cluster.state)
+    marked = processes.find_processes(etcd_cluster.state)
     assert {p.pid for p in marked} == {node.pid for node in etcd_cluster.nodes}
     assert {processes.part(p) for p in marked} == {""}
 
@@ -81,7 +81,7 @@ def test_stopping_leaves_nothing_even_of_a_paused_node(tmp_path: Path) -> None:
     system.start()
     os.kill(int(system.nodes[1].pid or 0), signal.SIGSTOP)
     system.stop()
-    assert processes.marked(tmp_path) == []
+    assert processes.find_processes(tmp_path) == []
 
 
 def test_stopping_ends_what_a_server_starts_while_it_ends(
@@ -114,7 +114,7 @@ def test_a_system_that_does_not_start_says_why_in_one_line(tmp_path: Path) -> No
     with pytest.raises(CannotRun, match=r"^n2 ended at once: .+$"):
         system.form(DEADLINE)
     system.stop()
-    assert processes.marked(tmp_path) == []
+    assert processes.find_processes(tmp_path) == []
 
 
 def test_preferred_ports_are_given_up_when_one_is_taken() -> None:

@@ -31,6 +31,6 @@ def test_a_packet_that_arrives_while_the_switch_stalls_gets_its_whole_delay():
     )
     lanes = Lanes(loop, [port("a", receive=receive), port("b")])
     lanes.lane("a", "b").put("mark", Effect(latency=60))
-    lanes.disturbed()
+    lanes.adapt_ports()
     readers["a"](1)
     assert (due[0] - arrived[0]) / 1e9 >= 59.999

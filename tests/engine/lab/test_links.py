@@ -45,7 +45,7 @@ def state(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
         monkeypatch.setenv("CHAOSBOARD_STATE", folder)
         os.chmod(folder, 0o755)  # PostgreSQL refuses to run as root
         yield Path(folder)
-        assert marked.marked(Path(folder)) == []
+        assert marked.find_processes(Path(folder)) == []
 
 
 @contextmanager

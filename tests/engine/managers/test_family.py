@@ -32,22 +32,23 @@ def test_a_kind_has_its_usual_manager_first(kind, names, coordinator, seconds) -
 
 def test_a_kind_that_extends_another_has_its_managers() -> None:
     assert Patroni.for_kind(type("Timescale", (Postgres,), {})())
-    assert not Patroni.for_kind(kinds.of("mysql"))
+    assert not Patroni.for_kind(kinds.facts_of("mysql"))
 
 
 def test_a_node_has_the_manager_that_it_reports_or_that_its_connection_names() -> None:
     node = Node("n1", "198.51.100.1:5432")
-    assert managers.of(node, "") is None
-    assert managers.of(node, "Patroni") == Patroni()
+    assert managers.manager_of(node, "") is None
+    assert managers.manager_of(node, "Patroni") == Patroni()
     named = Node("n1", node.address, connection=Connection(manager=["http://:8008"]))
-    assert managers.of(named, "") == Patroni()
+    assert managers.manager_of(named, "") == Patroni()
 
 
 def test_the_record_of_an_earlier_release_still_has_the_rules_of_its_manager(tmp_path: Path) -> None:
     (tmp_path / "patroni.dynamic.json").write_text(json.dumps({"pause": True}))
     fields = {"data": str(tmp_path), "process": identity(1), "replicates": True}
     patroni, stolon = (
-        starters.of({"manager": {"failover": {"name": name, **fields}}}) for name in ("Patroni", "Stolon")
+        starters.from_captured({"manager": {"failover": {"name": name, **fields}}})
+        for name in ("Patroni", "Stolon")
     )
     assert "Patroni is paused" in patroni.why_not_start()
     assert patroni.why_not_keep_down() == stolon.why_not_start() == ""

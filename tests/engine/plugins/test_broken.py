@@ -126,7 +126,7 @@ def test_a_fault_says_what_it_needs(site):
 
 def test_a_misspelled_group_is_named(site):
     package(site, "acme", PROBE, probe="good = acme:Good")
-    (skipped,) = installed.skipped()
+    (skipped,) = installed.skipped_plugins()
     assert "did you mean 'probes'?" in str(skipped)
 
 
@@ -144,7 +144,7 @@ def test_a_template_is_checked_when_it_is_loaded(site, text, why):
     folder = package(site, "acme", "", templates="short-pause = acme")
     if text:
         (folder / "short_pause.yaml").write_text(text)
-    family = plugins.Family("templates", templates._accept, templates._files)
+    family = plugins.Family("templates", templates._load_plugin_template, templates._files)
     assert [template.title for template in family.all().values()] == ([] if why else ["Short pause"])
     assert [why in skipped.why for skipped in family.skipped()] == ([True] if why else [])
 
@@ -153,4 +153,4 @@ def test_a_template_is_checked_when_it_is_loaded(site, text, why):
 def test_that_check_accepts_the_built_in_templates(site, name, file):
     folder = package(site, "acme", "", templates=f"copy-{name} = acme")
     (folder / f"copy_{file.name}").write_text(file.read_text())
-    assert plugins.Family("templates", templates._accept, templates._files).skipped() == []
+    assert plugins.Family("templates", templates._load_plugin_template, templates._files).skipped() == []

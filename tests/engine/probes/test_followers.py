@@ -34,7 +34,7 @@ def service(kind: str, *addresses: str) -> Target:
 
 
 def kinds(target: Target, leader: str) -> list[Kind]:
-    return [follower.kind for follower in follower_kinds.of(target, leader).values()]
+    return [follower.kind for follower in follower_kinds.followers_of(target, leader).values()]
 
 
 def test_a_redis_replica_with_priority_0():
@@ -65,7 +65,7 @@ def test_a_postgres_standby_that_is_synchronous_or_delayed():
         configure(leader, "synchronous_standby_names = ''")
         configure(standby, "recovery_min_apply_delay = '1h'")
         until(lambda: kinds(pair.target, leader) == [Kind.DELAYED])
-        assert follower_kinds.delayed(pair.target)[standby].delay == 3600
+        assert follower_kinds.delayed_followers(pair.target)[standby].delay == 3600
 
         pair.order(leader, "CREATE TABLE late ()")
         written = pair.ask(leader, "SELECT pg_current_wal_lsn()::text")
@@ -84,7 +84,7 @@ def test_a_mariadb_replica_that_is_semi_synchronous_or_delayed(tmp_path):
         source, replica = (node.name for node in target.nodes)
         change = "STOP SLAVE; SET GLOBAL rpl_semi_sync_slave_enabled = {}; CHANGE MASTER TO MASTER_DELAY = {}; START SLAVE"
         mysql.sql(pair.replica, change.format("OFF", 600))
-        assert follower_kinds.of(target, source) == {replica: Follower(Kind.DELAYED, delay=600)}
+        assert follower_kinds.followers_of(target, source) == {replica: Follower(Kind.DELAYED, delay=600)}
         mysql.sql(pair.replica, change.format("ON", 0))
         until(lambda: kinds(target, source) == [Kind.SYNCHRONOUS])
 
@@ -95,7 +95,11 @@ def test_the_members_of_a_mongodb_replica_set(tmp_path):
     need(system.missing())
     with contextmanager(running)(system, tmp_path) as cluster:
         target = service("mongodb", *(f"{node.host}:{node.port}" for node in cluster.nodes))
-        assert follower_kinds.selected(["quorum", "follower:arbiter"], target, "n1") == ["n1", "n2", "n3"]
+        assert follower_kinds.resolve_selectors(["quorum", "follower:arbiter"], target, "n1") == [
+            "n1",
+            "n2",
+            "n3",
+        ]
 
         def reconfigure(**options: object) -> bool:
             with suppress(PyMongoError), direct(target.nodes[0].address) as client:
@@ -111,7 +115,7 @@ def test_the_members_of_a_mongodb_replica_set(tmp_path):
             ({"secondaryDelaySecs": 600}, Follower(Kind.DELAYED, votes=False, delay=600)),
         ]:
             until(lambda options=options: reconfigure(**options))
-            until(lambda expected=expected: follower_kinds.of(target, "n1")["n2"] == expected)
+            until(lambda expected=expected: follower_kinds.followers_of(target, "n1")["n2"] == expected)
 
 
 @pytest.fixture

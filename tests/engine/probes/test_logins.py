@@ -34,7 +34,7 @@ from engine.inspection.discovery import described, discover
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.sources.processes import PORTS
 from engine.lab.programs import JAVA, NGINX, run
-from engine.lab.rights import give, unprivileged
+from engine.lab.rights import give_to_nobody, without_root
 from engine.records.verdict import Verdict
 from engine.stores.etcd.lab import ETCD
 from engine.stores.mysql.mariadb.lab import MARIADB, MARIADB_INSTALL
@@ -108,8 +108,8 @@ def postgres(folder: Path, authority: Authority) -> Iterator[int]:
     (port,) = ports.choose(1)
     data = folder / "postgres"
     data.mkdir(mode=0o700)
-    give(data)
-    run(*unprivileged([f"{programs}/initdb", "-D", str(data), "-U", "postgres", "-A", "trust", "--no-sync"]))
+    give_to_nobody(data)
+    run(*without_root([f"{programs}/initdb", "-D", str(data), "-U", "postgres", "-A", "trust", "--no-sync"]))
     key, certificate = authority.files()
     for name, source in {"server.key": key, "server.crt": certificate, "ca.crt": authority.ca}.items():
         shutil.copy(source, data / name)
@@ -131,7 +131,7 @@ def postgres(folder: Path, authority: Authority) -> Iterator[int]:
         str(port),
         *(f"--{name}={flags[name]}" for name in flags),
     ]
-    with started(unprivileged(argv), port):
+    with started(without_root(argv), port):
         until(lambda: _accepts(port))
         with connect("127.0.0.1", port) as connection:
             for role in ("app", "plain", "certified"):

@@ -3,7 +3,7 @@
 import pytest
 
 from engine.probes.http import Http
-from engine.stores.etcd.protocol import describe
+from engine.stores.etcd.protocol import describe_error
 from engine.stores.postgres.protocol import why_not_connected
 from engine.wire import WANTS_PASSWORD, WRONG_PASSWORD, NotConnected, diagnosis, field_of
 from engine.wire.words import error_of
@@ -37,13 +37,13 @@ def test_the_words_of_an_http_error(body: bytes, words: str) -> None:
 
 
 def test_the_words_of_a_server_name_no_field() -> None:
-    error = diagnosis(Http().reading(502, b"upstream said status 404").error)
+    error = diagnosis(Http().judge_answer(502, b"upstream said status 404").error)
     assert (error, error.summary, error.field) == ("status 502: upstream said status 404", "status 502", "")
-    assert diagnosis(Http().reading(404, b"").error).field == "path"
+    assert diagnosis(Http().judge_answer(404, b"").error).field == "path"
 
 
 def test_a_refused_login_is_quoted_before_the_advice() -> None:
-    etcd = describe(400, b'{"message": "etcdserver: user name is empty"}')
+    etcd = describe_error(400, b'{"message": "etcdserver: user name is empty"}')
     assert etcd == f"etcdserver: user name is empty ({WANTS_PASSWORD})"
     postgres = why_not_connected('failed: FATAL:  password authentication failed for user "app"')
     assert postgres == f'password authentication failed for user "app" ({WRONG_PASSWORD})'

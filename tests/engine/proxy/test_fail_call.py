@@ -301,6 +301,6 @@ def test_a_mark_in_a_body_that_comes_after_its_head_aims_the_fault(proxy, fault)
 )
 def test_a_grpc_method_keeps_its_whole_name_and_says_whether_it_writes(method, writes):
     path = f"/acme.shop.v1beta2.Cart2Service/{method}".encode()
-    named = tracing_grpc.named([(b":path", path), (b"content-type", b"application/grpc+proto")])
+    named = tracing_grpc.name_request([(b":path", path), (b"content-type", b"application/grpc+proto")])
     assert (named.name, named.protocol, named.writes) == (path.decode()[1:], "grpc", writes)
-    assert tracing_grpc.named([(b":path", path), (b"content-type", b"application/grpc-web")]) is None
+    assert tracing_grpc.name_request([(b":path", path), (b"content-type", b"application/grpc-web")]) is None

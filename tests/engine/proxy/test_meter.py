@@ -270,7 +270,7 @@ def test_the_first_grpc_call_names_its_library(proxy: Proxy) -> None:
     proxy.order("close", proxy.links.pop(port))
     (client,) = reader.latest["clients"]
     for kind in ("grpc", "tcp"):
-        assert libraries.advice("no-timeout", kind, [f"User-Agent: {client}"]).library == "grpcio"
+        assert libraries.advise_on_library("no-timeout", kind, [f"User-Agent: {client}"]).library == "grpcio"
 
 
 def test_grpc_calls_on_an_open_connection_are_measured_singly(proxy: Proxy) -> None:

@@ -32,9 +32,9 @@ def holders(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
 
 def test_duties_become_names_and_other_words_stay(holders: dict[str, str]) -> None:
     words = ["leader:big-orders-0", "leader", "coordinator:billing"]
-    assert duties.selected(words, KAFKA) == ["n2", "leader", "n1"]
+    assert duties.resolve_selectors(words, KAFKA) == ["n2", "leader", "n1"]
     named_alike = replace(KAFKA, nodes=(Node("coordinator", "a:1"),))
-    assert duties.selected(["coordinator"], named_alike) == ["coordinator"]
+    assert duties.resolve_selectors(["coordinator"], named_alike) == ["coordinator"]
 
 
 @pytest.mark.parametrize(
@@ -47,7 +47,7 @@ def test_duties_become_names_and_other_words_stay(holders: dict[str, str]) -> No
 )
 def test_a_duty_without_a_node_is_refused(holders: dict[str, str], word: str, error: str) -> None:
     with pytest.raises(Refused, match=error):
-        duties.selected([word], KAFKA)
+        duties.resolve_selectors([word], KAFKA)
 
 
 def test_a_plan_names_the_duty_and_refuses_one_that_the_service_lacks() -> None:
@@ -66,7 +66,7 @@ def service(
 ) -> Iterator[dict[str, object]]:
     """Two web servers, which have Kafka's duties."""
     bear_stalls(monkeypatch.setattr)
-    monkeypatch.setattr(type(kinds.of("http")), "duties", kinds.of("kafka").duties)
+    monkeypatch.setattr(type(kinds.facts_of("http")), "duties", kinds.facts_of("kafka").duties)
     servers = {name: Web(tmp_path_factory.mktemp(name)) for name in ("n1", "n2")}
     nodes = [
         {**server.service()["nodes"][0], "name": name, "address": f"127.0.0.1:{server.port}", "upstream": ""}

@@ -12,7 +12,7 @@ from engine.errors import BadInput
 from engine.experiment import Experiment
 from engine.experiment.plan import problems_of
 from engine.journeys.sites import Sites
-from engine.judge.availability.readings import of_node, readings
+from engine.judge.availability.readings import node_readings, readings
 from engine.judge.result import Result
 from engine.records import samples
 from engine.records.events import Event
@@ -108,7 +108,7 @@ def test_good_nodes_do_not_make_up_for_the_entry_address() -> None:
     checks = np.array(rows, samples.DTYPE)
     at_entry = readings(checks, 0, "entry")
     assert (at_entry.good.tolist(), at_entry.completed.tolist()) == ([False, True], [11, 25])
-    assert of_node(checks, 0).good.all()
+    assert node_readings(checks, 0).good.all()
 
 
 @pytest.mark.parametrize("choice", [{"read_from": "replicas"}, {"placement": "pinned"}])

@@ -131,6 +131,8 @@ def test_a_run_checks_an_expensive_page_less_often_and_states_the_precision(pool
 )
 def test_slower_checks_still_answer_what_the_experiment_asks(pool, parts, every):
     kill = {"at": "0s", "for": "60s", "kill": {"nodes": "a"}}
-    (check,) = check_cost.find(experiment(faults=[kill], **parts), [pool.start("a", delay=0.12)])
+    (check,) = check_cost.find_expensive_checks(
+        experiment(faults=[kill], **parts), [pool.start("a", delay=0.12)]
+    )
     assert check.every == every
     assert every > 0.1 or "own checks may overload web" in check.text

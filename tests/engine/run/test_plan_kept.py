@@ -174,16 +174,16 @@ def test_an_actor_that_stands_by_carries_out_its_fault(state):
         try:
             actor.stand_by(mark, "cpu")
             until(lambda: not actor.is_loading(mark))
-            (waiting,) = actor.running(mark)
+            (waiting,) = actor.find_processes(mark)
             with undo.hurried():
                 undo.inject(state, undo.prepare(state, "r", "f0", "cpu", fault, node, 600, id=mark))
-            assert waiting in actor.running(mark)
-            assert all(process.nice() >= psutil.Process().nice() for process in actor.running(mark))
+            assert waiting in actor.find_processes(mark)
+            assert all(process.nice() >= psutil.Process().nice() for process in actor.find_processes(mark))
         finally:
             undo.heal(state, mark)
             actor.dismiss(mark)
             sleeper.kill()
-    assert actor.left(mark) == []
+    assert actor.describe_processes(mark) == []
 
 
 def test_only_overlapping_faults_load_their_actors_and_none_outlives_the_run(state, monkeypatch):
@@ -192,8 +192,8 @@ def test_only_overlapping_faults_load_their_actors_and_none_outlives_the_run(sta
     with injecting(state, *faults) as injector:
         injector.standby.load(injector, lambda: None)
         mark, *others = map(injector.standby.take_mark, injector.windows)
-        assert (len(actor.left(mark)), others) == (1, ["", ""])
-    assert actor.left(mark) == []
+        assert (len(actor.describe_processes(mark)), others) == (1, ["", ""])
+    assert actor.describe_processes(mark) == []
 
 
 def test_an_actor_that_starts_after_the_rollback_does_nothing(state):

@@ -371,7 +371,7 @@ def test_a_target_that_another_run_hurts_is_refused_by_its_name(folder: Path) ->
 
 
 def test_a_leader_that_has_moved_is_told(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("engine.run.preparation.first_leader.find", lambda target, meanwhile: "n1")
+    monkeypatch.setattr("engine.run.preparation.first_leader.wait_for_leader", lambda target, meanwhile: "n1")
     monkeypatch.setattr("engine.inspection.locate", lambda target, ask_leader: (target, "n3"))
     heard = Heard()
     perform(folder, heard, faults=[{"at": "0s", "for": "300ms", "kill": {"nodes": "leader"}}])

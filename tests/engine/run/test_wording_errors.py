@@ -51,12 +51,12 @@ def test_a_failed_run_has_a_finding_with_any_fault_and_no_optional_parameter(nam
     "broken",
     [
         "engine.judge.headline._violations",
-        "engine.judge.histories.story._chosen",
+        "engine.judge.histories.story._choose_findings",
         "engine.judge.histories.story.example",
         "engine.run.conclusion.details",
         "engine.assessment.runs.findings_of",
         "engine.judge.users.key_figures",
-        "engine.run.commands.run_command._in_words",
+        "engine.run.commands.run_command._describe_event",
     ],
 )
 def test_verdict_exit_status_and_json_survive(broken, tmp_path, monkeypatch, capsys, caplog):
@@ -64,7 +64,9 @@ def test_verdict_exit_status_and_json_survive(broken, tmp_path, monkeypatch, cap
     recording, out = load(directory), tmp_path / "out.json"
 
     def perform(definition, target, state, emit):
-        return conclusion.judged(Log(tmp_path / "events", emit), directory, 0, "finished", ""), directory
+        return conclusion.analyze_and_finish(
+            Log(tmp_path / "events", emit), directory, 0, "finished", ""
+        ), directory
 
     module, _, name = broken.rpartition(".")
     monkeypatch.setattr(import_module(module), name, mock.Mock(side_effect=TypeError("a bug")))
@@ -78,12 +80,14 @@ def test_verdict_exit_status_and_json_survive(broken, tmp_path, monkeypatch, cap
 
 
 def test_such_an_error_fails_every_other_test():
-    with pytest.raises(TypeError), crash.wording("the result"):
+    with pytest.raises(TypeError), crash.log_wording_errors("the result"):
         raise TypeError
 
 
 def test_a_check_is_printed_once_and_passes_only_against_a_limit():
     linearizable = Judgement("linearizable", Verdict.HELD, "in order")
     staleness = Judgement("staleness", Verdict.HELD, "1 of 9 reads was stale", counted=False)
-    rows = run_command._expectations(Result(expectations=(linearizable,), checks=(linearizable, staleness)))
+    rows = run_command._expectation_lines(
+        Result(expectations=(linearizable,), checks=(linearizable, staleness))
+    )
     assert [row.split()[0] for row in rows] == ["Passed", "Measured"]

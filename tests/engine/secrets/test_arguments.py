@@ -122,13 +122,13 @@ def test_each_command_is_stored_sealed() -> None:
     ]
     nodes = [{"name": f"n{i}", "address": f"db:{i}", "driver": one} for i, one in enumerate(drivers, 1)]
     stored = [
-        failover_command.read(line),
+        failover_command.read_command(line),
         dump(in_pod),
         dump(build(probes.REGISTRY.get("command"), {"command": line})),
         Target.from_dict({"name": "db", "nodes": nodes}).to_dict(),
     ]
     assert SECRET not in json.dumps(stored)
-    assert failover_command.read(stored[0]) == stored[0]
+    assert failover_command.read_command(stored[0]) == stored[0]
     assert "`redis-cli -a … failover`" in in_pod.line(["n1"])
 
 
@@ -178,7 +178,12 @@ def test_the_one_word_in_a_redis_url_is_the_password(scheme: str) -> None:
     connection = urls.read(url).connection
     assert (connection.get("user"), connection["password"]) == (None, SECRET)
     service = Target.from_dict({"name": "db", "nodes": [{"address": url}]})
-    shown = [urls.sealed(url), urls.masked(url), urls.with_placeholders(url, ["a:1"]), service.to_dict()]
+    shown = [
+        urls.seal_secrets(url),
+        urls.mask_secrets(url),
+        urls.with_placeholders(url, ["a:1"]),
+        service.to_dict(),
+    ]
     assert SECRET not in json.dumps([*shown, secrets.Masker()(f"Can't connect to {url}")])
     assert secrets.secrets_in({"CACHE": url}) == [SECRET]
 

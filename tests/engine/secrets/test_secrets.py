@@ -11,8 +11,8 @@ from engine import probes
 from engine.exchange import journeys as pastes
 from engine.exchange.journeys.proposal import propose
 from engine.experiment import Experiment, journeys
-from engine.inspection.workloads.hosts import named
-from engine.journeys.masking import masked
+from engine.inspection.workloads.hosts import named_hosts
+from engine.journeys.masking import mask_text
 from engine.journeys.player import Player
 from engine.journeys.recording.survey import line_of
 from engine.parameters import dump
@@ -132,8 +132,8 @@ async def test_a_secret_in_a_url_is_sealed_and_still_sent(server: WebServer, pat
 @pytest.mark.parametrize("slash", ["/", r"\/", "%2F"])
 def test_the_path_of_a_webhook_is_masked_without_its_host(slash: str) -> None:
     lines = "".join(f"url: {path.replace('/', slash)} (refused)\n" for path in WEBHOOKS)
-    assert KEY not in masked(lines, ())
-    assert masked(lines, ()).count("(refused)") == len(WEBHOOKS)
+    assert KEY not in mask_text(lines, ())
+    assert mask_text(lines, ()).count("(refused)") == len(WEBHOOKS)
 
 
 def collection(path: str = "/a", **more: Any) -> str:
@@ -225,7 +225,7 @@ async def test_logs_false_keeps_the_text_of_grpc_and_of_a_command_out_of_errors(
 )  # fmt: skip
 def test_a_part_of_a_name_drops_no_dependency(setting: str) -> None:
     name, value = setting.split("=")
-    assert [host.host for host in named({name: value}, ())] == ["db"]
+    assert [host.host for host in named_hosts({name: value}, ())] == ["db"]
 
 
 def test_logins_and_own_addresses_are_no_dependencies() -> None:
@@ -238,4 +238,4 @@ def test_logins_and_own_addresses_are_no_dependencies() -> None:
         "KAFKA_LISTENERS",
         "BINDADDR",
     )
-    assert named(dict.fromkeys(names, "db:80"), ["--public-url", "http://web"]) == set()
+    assert named_hosts(dict.fromkeys(names, "db:80"), ["--public-url", "http://web"]) == set()

@@ -9,7 +9,7 @@ import pytest
 from engine import ROOT, kinds, stores
 from tests.test_architecture import STORES, imports, module_of, name, room_of, sources
 
-STORE_KINDS = {kind: kinds.of(kind) for kind in stores.find_parts("kind")}
+STORE_KINDS = {kind: kinds.facts_of(kind) for kind in stores.find_parts("kind")}
 WORDS = {
     word
     for kind, facts in STORE_KINDS.items()

@@ -42,8 +42,8 @@ def test_a_document_keeps_only_what_was_set() -> None:
 )
 def test_a_selection_names_a_zone_or_a_host(word: str, names: list[str]) -> None:
     assert blast_radius.resolve([word], DB, None, random.Random(0)) == names
-    assert blast_radius.named([word], DB) == set(names)
-    assert [node.name for node in blast_radius.eligible([word], DB)] == names
+    assert blast_radius.certain_nodes([word], DB) == set(names)
+    assert [node.name for node in blast_radius.eligible_nodes([word], DB)] == names
 
 
 def test_an_unknown_zone_is_refused_with_those_that_exist() -> None:

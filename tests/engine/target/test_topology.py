@@ -16,8 +16,8 @@ from engine.target.topology import (
     KINDS,
     Cuts,
     Topology,
-    by_link,
-    in_one_line,
+    join_links,
+    list_links,
     topology_of,
 )
 
@@ -42,7 +42,7 @@ def by_hand(target: Target, *links: str) -> Cuts:
 
 def topology_from(cuts: Cuts) -> Topology:
     """These very links, picked by hand."""
-    links = tuple(f"{a} {'<->' if both else '->'} {b}" for a, b, both in by_link(cuts))
+    links = tuple(f"{a} {'<->' if both else '->'} {b}" for a, b, both in list_links(cuts))
     return Topology(BY_HAND, (), links)
 
 
@@ -66,7 +66,7 @@ def test_in_a_majorities_ring_every_node_sees_a_majority_and_no_two_the_same(siz
 
 
 def test_three_nodes_in_a_ring_are_a_chain_with_one_link_cut() -> None:
-    assert len(by_link(cut("majorities-ring", service(3)))) == 1
+    assert len(list_links(cut("majorities-ring", service(3)))) == 1
 
 
 @given(SIZES, SEEDS)
@@ -115,7 +115,7 @@ def test_one_way_is_one_way() -> None:
 
 
 def test_the_leader_alone_is_the_one_who_leads() -> None:
-    assert {pair for link in by_link(cut("leader-alone", service(3), "n2")) for pair in link[:2]} == {
+    assert {pair for link in list_links(cut("leader-alone", service(3), "n2")) for pair in link[:2]} == {
         "n1",
         "n2",
         "n3",
@@ -136,8 +136,8 @@ def test_clients_are_cut_from_the_nodes_that_are_named() -> None:
 
 def test_zones_are_tags() -> None:
     target = service(4, "a", "b", "a")
-    assert by_link(cut("zone-from-zone a b", target)) == [("n1", "n2", True), ("n2", "n3", True)]
-    assert len(by_link(cut("zone-from-zone a", target))) == 4
+    assert list_links(cut("zone-from-zone a b", target)) == [("n1", "n2", True), ("n2", "n3", True)]
+    assert len(list_links(cut("zone-from-zone a", target))) == 4
 
 
 def test_links_picked_by_hand_are_cut_as_they_point() -> None:
@@ -179,14 +179,14 @@ def test_what_it_writes_it_reads(text: str) -> None:
 )
 def test_links_stand_in_a_list_or_in_one_line(words: list[str]) -> None:
     assert Topology.read("", words).links == ("n1 -> n2", "n2, n3 <-> n4")
-    assert in_one_line(words) == "n1 -> n2; n2, n3 <-> n4"
+    assert join_links(words) == "n1 -> n2; n2, n3 <-> n4"
 
 
 def test_a_partition_says_which_links_it_cuts() -> None:
     def cuts(**given: Any) -> list[tuple[str, str, bool]]:
         topology = topology_of(build(Partition, given))
         assert topology is not None
-        return by_link(topology.example(service(3)))
+        return list_links(topology.example(service(3)))
 
     assert cuts(nodes="n2") == [(CLIENTS, "n2", True)]
     assert cuts(nodes="n2", direction="from-node") == [("n2", CLIENTS, False)]
@@ -245,7 +245,7 @@ def test_a_node_called_clients_cannot_be_told_from_the_clients() -> None:
 def test_what_is_drawn_and_what_is_certain() -> None:
     target = service(3, "a")
     assert [
-        k for k in KINDS if k != BY_HAND and Topology(k, ("a",) * (k == "zone-from-zone")).drawn(target)
+        k for k in KINDS if k != BY_HAND and Topology(k, ("a",) * (k == "zone-from-zone")).is_random(target)
     ] == [
         "halves",
         "one-alone",
@@ -254,9 +254,9 @@ def test_what_is_drawn_and_what_is_certain() -> None:
         "bridge",
         "one-way",
     ]
-    assert not Topology.read("one-way n1").drawn(target)
-    assert Topology.read("one-way minority").drawn(target)
-    assert not Topology.read("", ["n1 -> leader"]).drawn(target)
+    assert not Topology.read("one-way n1").is_random(target)
+    assert Topology.read("one-way minority").is_random(target)
+    assert not Topology.read("", ["n1 -> leader"]).is_random(target)
 
 
 @pytest.mark.parametrize("kind", KINDS)

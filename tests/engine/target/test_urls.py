@@ -95,10 +95,10 @@ def test_a_url_gives_hosts_and_a_connection(url: str, addresses: list[str], conn
 def test_a_password_needs_no_encoding_and_is_never_shown(form: str, password: str) -> None:
     url = form.format(password)
     assert (_urls.read(url).addresses, _urls.read(url).connection["password"]) == (["db:1"], password)
-    assert _urls.masked(url).partition("://")[2].startswith("…@db:1/")
-    assert _urls.cluster_of(_urls.masked(url)) == _urls.cluster_of(url)  # for --resume
-    assert "kT" not in _urls.sealed(url).replace(credentials.seal(password), "")
-    assert credentials.reveal(_urls.read(_urls.sealed(url)).connection["password"]) == password
+    assert _urls.mask_secrets(url).partition("://")[2].startswith("…@db:1/")
+    assert _urls.cluster_of(_urls.mask_secrets(url)) == _urls.cluster_of(url)  # for --resume
+    assert "kT" not in _urls.seal_secrets(url).replace(credentials.seal(password), "")
+    assert credentials.reveal(_urls.read(_urls.seal_secrets(url)).connection["password"]) == password
 
 
 def test_sentinels_may_have_a_login_of_their_own_but_not_as_one_service() -> None:
@@ -107,7 +107,7 @@ def test_sentinels_may_have_a_login_of_their_own_but_not_as_one_service() -> Non
         "pw",
         {"password": "Zq7"},
     )
-    assert "Zq7" not in _urls.masked(url)
+    assert "Zq7" not in _urls.mask_secrets(url)
     with pytest.raises(BadInput, match="second login"):
         service(url)
 
@@ -162,11 +162,11 @@ def test_a_command_takes_its_url_from_a_variable_a_file_or_standard_input(
     monkeypatch.setenv("APP_URL", "redis://a")
     monkeypatch.setattr("sys.stdin", io.StringIO("redis://b\n"))
     (file := tmp_path / "app.env").write_text("\ufeff# cache\r\nDEBUG=1\r\nCACHE=redis://c\r\n")
-    urls = [_urls.of_argument(each) for each in ("env:APP_URL", "-", f"file:{file}")]
+    urls = [_urls.resolve_argument(each) for each in ("env:APP_URL", "-", f"file:{file}")]
     assert [_urls.read(url).addresses for url in urls] == [["a:6379"], ["b:6379"], ["c:6379"]]
     file.write_text("CACHE=redis://c\nBROKER=amqp://d\n")
     with pytest.raises(Refused, match="several URLs: CACHE and BROKER"):
-        _urls.of_argument(f"file:{file}")
+        _urls.resolve_argument(f"file:{file}")
 
 
 def test_database_url_is_the_applications_unless_a_dashboard_may_use_it(monkeypatch) -> None:
@@ -174,8 +174,8 @@ def test_database_url_is_the_applications_unless_a_dashboard_may_use_it(monkeypa
     with monkeypatch.context() as patch:
         patch.setattr(state, "board_runs", lambda root: True)
         with pytest.raises(Refused, match="chaosboard's own"):
-            _urls.of_argument("env:DATABASE_URL")
-    assert _urls.of_argument("env:DATABASE_URL") == "postgres://a"
+            _urls.resolve_argument("env:DATABASE_URL")
+    assert _urls.resolve_argument("env:DATABASE_URL") == "postgres://a"
     assert "DATABASE_URL" not in os.environ
 
 
@@ -264,9 +264,9 @@ def test_each_option_that_is_advised_against_lost_writes_works_in_the_url(
 
 def test_a_login_of_one_word_is_a_token_for_nats() -> None:
     assert _urls.read("nats://Zq7kT9x@a", for_search=True).connection == {"token": "Zq7kT9x"}
-    assert "Zq7" not in _urls.masked("nats://Zq7kT9x@a") + _urls.sealed("nats://Zq7kT9x@a")
+    assert "Zq7" not in _urls.mask_secrets("nats://Zq7kT9x@a") + _urls.seal_secrets("nats://Zq7kT9x@a")
 
 
 def test_a_form_gets_other_text_back_as_it_was() -> None:
     for text in ("http://a/@me?token=b%20c", "db:5432", "services:\n  db: {image: 'postgres@sha256:1'}"):
-        assert _urls.sealed(text) == text
+        assert _urls.seal_secrets(text) == text

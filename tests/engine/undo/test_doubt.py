@@ -12,7 +12,7 @@ import redis
 
 from engine import undo
 from engine.errors import Refused
-from engine.faults import others
+from engine.faults import other_nodes
 from engine.faults.restart import Restart
 from engine.host import processes
 from engine.host.network import ports
@@ -157,7 +157,9 @@ def test_a_follower_that_chaosboard_killed_after_its_promotion_raises_doubt(pair
 def test_all_nodes_can_restart_at_once(pair, state):
     service = pair.service()
     leader, follower = (
-        undo.prepare(state, "r", "f0", "restart", Restart(), node, 60, peers=others(service, [node.name]))
+        undo.prepare(
+            state, "r", "f0", "restart", Restart(), node, 60, peers=other_nodes(service, [node.name])
+        )
         for node in service.nodes
     )
     pair.send("new", signal.SIGKILL)  # as its own injection does at the same time

@@ -89,16 +89,16 @@ def test_heal_all_heals(state: Path, sleeper: psutil.Process, engine: Callable[.
 def test_halt_halts_with_its_reason(state: Path, sleeper: psutil.Process, engine: Callable[..., int]) -> None:
     paused(state, sleeper)
     assert engine("halt", "--reason", "the disk is full", "--by", "ada") == 0
-    assert str(files.halted(state)) == "halted by ada: the disk is full"
+    assert str(files.current_halt(state)) == "halted by ada: the disk is full"
     assert sleeper.status() != psutil.STATUS_STOPPED
     assert engine("resume") == 0
-    assert files.halted(state) is None
+    assert files.current_halt(state) is None
 
 
 def test_a_halt_without_room_for_its_reason_halts(state: Path) -> None:
     small_disk.fill(state)
     assert files.halt(state, "ada", "an incident")
-    halt = files.halted(state)
+    halt = files.current_halt(state)
     assert "too full" in str(halt)
 
 
@@ -108,7 +108,7 @@ def test_an_actor_ends_with_its_lease(state: Path, sleeper: psutil.Process) -> N
     small_disk.fill(state)
     warden.ensure(state)
     until(lambda: undo.is_clean(state, record))
-    assert actor.left(record.id) == []
+    assert actor.describe_processes(record.id) == []
 
 
 def test_nothing_is_injected_below_the_minimum_of_free_space(state: Path, sleeper: psutil.Process) -> None:

@@ -61,7 +61,7 @@ def clear(state: Path) -> None:
     supervisor = state / "supervisor.pid"
     with suppress(FileNotFoundError, ProcessLookupError):
         os.kill(int(supervisor.read_text()), signal.SIGKILL)
-    processes.stop(processes.marked(state))
+    processes.stop(processes.find_processes(state))
 
 
 @cache
@@ -118,4 +118,4 @@ class Board:
         return answer.json()
 
     def workers(self) -> list[Any]:
-        return [p for p in processes.marked(self.state) if processes.part(p) == "worker-runs"]
+        return [p for p in processes.find_processes(self.state) if processes.part(p) == "worker-runs"]

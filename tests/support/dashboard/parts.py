@@ -20,7 +20,7 @@ def check_parts(machine: Machine, first_web: Callable[[], bool], second_web: Cal
     """`first_web` and `second_web` tell whether that web process is ready."""
     until(lambda: first_web() and second_web())
     family = psutil.Process(machine.init).children(recursive=True)
-    marked = {processes.part(process) for process in processes.marked(STATE) if process in family}
+    marked = {processes.part(process) for process in processes.find_processes(STATE) if process in family}
     assert marked >= PARTS, "faults must not hit a part"
 
     machine.run(f"echo uploaded | install -D -m 644 /dev/stdin {STATE}/histories/1")

@@ -17,5 +17,5 @@ def failover(document: dict[str, Any]) -> _failover.Failover:
 def settings(document: dict[str, Any]) -> dict[str, list[str]]:
     """The values of each setting that a run would store."""
     with patch.object(settings_record, "TIMEOUT", DEADLINE):
-        rows = list(settings_record.of_servers(Target.from_dict(document)))
+        rows = list(settings_record.read_server_settings(Target.from_dict(document)))
     return {row.name: [other.value for other in rows if other.name == row.name] for row in rows}

@@ -80,7 +80,7 @@ def caller(addresses: Sequence[str], *needs: str, **environ: str) -> Iterator[Ta
 
 
 def learnt(app: Target, *others: Target) -> call_learning.Learnt:
-    with call_learning.watching(app, others) as watch:
+    with call_learning.watch_calls(app, others) as watch:
         pass
     return call_learning.learn(watch)
 

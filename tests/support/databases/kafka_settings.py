@@ -18,4 +18,4 @@ def reported_settings(
         found[service, RACK][node.name] = racks.get(node.name, "")
         found[service, ROLES][node.name] = "broker" if node.name in only_brokers else "broker,controller"
 
-    monkeypatch.setattr(node_settings, "_read", read)
+    monkeypatch.setattr(node_settings, "_read_node", read)

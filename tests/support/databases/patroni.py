@@ -18,7 +18,7 @@ import psycopg
 
 from engine.host.network import ports
 from engine.lab import rights, self_signed
-from engine.lab.health import healthy
+from engine.lab.health import is_healthy
 from engine.lab.programs import HAPROXY
 from engine.stores.etcd.lab import ETCD
 from engine.stores.postgres.lab import POSTGRES
@@ -108,7 +108,7 @@ class Cluster:
         environ = {"PATH": os.defpath, "HOME": str(self.folder), "LC_ALL": "C.UTF-8"}
         with open(self.folder / f"{name}.log", "ab") as log:
             self.processes[name] = subprocess.Popen(
-                rights.unprivileged(argv), cwd=self.folder, env=environ, stdout=log, stderr=log
+                rights.without_root(argv), cwd=self.folder, env=environ, stdout=log, stderr=log
             )
 
     def _settings(self, member: Member) -> dict[str, Any]:
@@ -185,7 +185,7 @@ class Cluster:
     def leader(self) -> Member | None:
         """The member that holds Patroni's lock and runs as the primary."""
         for member in self.members:
-            if healthy(f"https://127.0.0.1:{member.api}/primary", timeout=5):
+            if is_healthy(f"https://127.0.0.1:{member.api}/primary", timeout=5):
                 return member
         return None
 
@@ -200,7 +200,7 @@ class Cluster:
 
     def with_role(self, role: str) -> list[Member]:
         """Those that run and answer the check for it, such as `sync` or `replica`."""
-        return [m for m in self.members if healthy(f"https://127.0.0.1:{m.api}/{role}", timeout=5)]
+        return [m for m in self.members if is_healthy(f"https://127.0.0.1:{m.api}/{role}", timeout=5)]
 
     def configure(self, **settings: object) -> None:
         """Changes settings of the cluster, as `patronictl edit-config` and `patronictl pause` do."""
@@ -214,7 +214,7 @@ class Cluster:
 def running_cluster() -> Iterator[Cluster]:
     folder = Path(tempfile.mkdtemp(prefix="chaosboard-patroni-", dir="/tmp"))
     folder.chmod(0o755)
-    cluster = Cluster(rights.give(folder))
+    cluster = Cluster(rights.give_to_nobody(folder))
     try:
         cluster.start()
         yield cluster

@@ -116,7 +116,7 @@ def _running(system: Postgres) -> Iterator[Cluster]:
 
 
 def end(pid: int) -> None:
-    for process in processes.grown([processes.identity(pid)]):
+    for process in processes.current_family([processes.identity(pid)]):
         processes.send(process, processes.SIGNALS["KILL"])
 
 

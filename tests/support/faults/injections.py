@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from engine import undo
-from engine.faults import REGISTRY, others
+from engine.faults import REGISTRY, other_nodes
 from engine.parameters import build
 from engine.target import Target
 from engine.target.capabilities import Effect
@@ -45,7 +45,7 @@ class Injection:
 
 def prepared(state: Path, target: Target, node: str, kind: str, **params: object) -> Injection:
     """The fault with its undo record, not injected yet."""
-    fault, peers = build(REGISTRY.get(kind), params), others(target, [node])
+    fault, peers = build(REGISTRY.get(kind), params), other_nodes(target, [node])
     record = undo.prepare(state, "r", "f0", kind, fault, target.node(node), DURATION, peers=peers, lease=15)
     return Injection(state, record)
 

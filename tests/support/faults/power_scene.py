@@ -105,7 +105,7 @@ def serving(folder: Path, mode: str, *, is_supervised: bool = False) -> Iterator
 def assert_is_home(scene: Scene, *beside: str) -> None:
     folder = str(scene.data.parent)
     assert folder not in Path("/proc/mounts").read_text()
-    assert not [file for file in loops.attached().values() if file.is_relative_to(folder)]
+    assert not [file for file in loops.backing_files().values() if file.is_relative_to(folder)]
     assert scene.beside() == list(beside)
     assert stat.S_IMODE(scene.data.stat().st_mode) == 0o750
     scene.write("afterwards")

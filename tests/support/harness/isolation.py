@@ -14,7 +14,7 @@ _SCRIPT = 'ip link set lo up && exec "$@"'
 def apart() -> bool:
     """Whether this process is in a network namespace of its own."""
     outside = os.environ.get(OUTSIDE)
-    return outside is not None and outside != str(networks.number())
+    return outside is not None and outside != str(networks.namespace_inode())
 
 
 def go_apart(*argv: str, without_root: bool = False) -> str:
@@ -27,6 +27,6 @@ def go_apart(*argv: str, without_root: bool = False) -> str:
     root = os.geteuid() == 0 and not without_root
     if why := namespaces.why_not(root):
         return why
-    os.environ[OUTSIDE] = str(networks.number())
+    os.environ[OUTSIDE] = str(networks.namespace_inode())
     own = ["--net"] if root else ["--user", "--map-root-user", "--net", "--mount"]
     os.execvp("unshare", ["unshare", *own, "sh", "-c", _SCRIPT, "sh", *argv])

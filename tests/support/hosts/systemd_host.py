@@ -18,7 +18,9 @@ from engine.drivers.local import systemctl as _systemctl
 from tests.support.harness.deadline import until
 
 INIT = "/lib/systemd/systemd"
-MODES = ["v2"] if _systemctl.unified() else ["v1", "v2"]  # of control groups; a mixed host can do both
+MODES = (
+    ["v2"] if _systemctl.has_only_cgroup_v2() else ["v1", "v2"]
+)  # of control groups; a mixed host can do both
 OWN = ("systemd", "unified")  # hierarchies without a controller
 BOOT = """
 set -e

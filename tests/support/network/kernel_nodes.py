@@ -29,7 +29,7 @@ def net() -> Iterator[Network]:
 def three(net: Network) -> Target:
     """A server at port 80 of each."""
     victims = [net.start(space, sys.executable, "-c", SERVE) for space in net.spaces]
-    until(lambda: all(networks.listening([victim.pid], victim.pid) == [80] for victim in victims))
+    until(lambda: all(networks.listening_ports([victim.pid], victim.pid) == [80] for victim in victims))
     nodes = [
         Node(space.name, f"{space.address}:80", control="process", control_params={"pid": victim.pid})
         for space, victim in zip(net.spaces, victims, strict=True)

@@ -12,7 +12,7 @@ import psutil
 import pytest
 
 from engine import ROOT
-from engine.host.marked import alive
+from engine.host.marked import is_alive
 from engine.lab import labs, namespaces, segment
 from engine.lab.records import Record
 from engine.lab.spaces import space
@@ -189,12 +189,12 @@ def traces(record: Record) -> list[str]:
     folder = Path(record.folder)
     traces_left = [
         f"pid {process_identity['pid']}"
-        for process_identity in namespaces.inhabitants(record.networks.values())
-        if segment.carries(process_identity["pid"], folder)
+        for process_identity in namespaces.processes_in(record.networks.values())
+        if segment.is_in_lab(process_identity["pid"], folder)
     ]
     for process in psutil.process_iter(["environ"]):
         environ = process.info["environ"] or {}
-        if str(folder) in environ.values() and alive(process):
+        if str(folder) in environ.values() and is_alive(process):
             traces_left.append(f"pid {process.pid} carries its mark")
     traces_left += [f"device {name}" for name in psutil.net_if_addrs() if name == segment.device_of(folder)]
     return traces_left + [f"route to {record.network}" for line in _routes() if _hex(record.network) in line]

@@ -74,7 +74,7 @@ def _holder() -> "subprocess.Popen[bytes]":
         stdout=subprocess.DEVNULL,
         start_new_session=True,
     )
-    until(lambda: networks.elsewhere(holder.pid))
+    until(lambda: networks.is_in_other_network(holder.pid))
     return holder
 
 

@@ -53,7 +53,7 @@ def serving(*places: tuple[str, int], python: str = sys.executable, **environ: s
         for host, port in places
     ]
     try:
-        until(lambda: all(networks.listening([server.pid], server.pid) for server in servers))
+        until(lambda: all(networks.listening_ports([server.pid], server.pid) for server in servers))
         yield [server.pid for server in servers]
     finally:
         for server in servers:
@@ -112,7 +112,7 @@ def spared(state: Path) -> None:
         serving((home, 80), (home, 53)) as [web, names],
         idle() as lonely,
     ):
-        print("spared:", networks.lifelines(os.getpid()))
+        print("spared:", networks.lifeline_ports(os.getpid()))
         target = Target("one", (node("n1", f"{home}:80", web),))
         inject(state, target, Partition(nodes=["n1"], between="all"))
         print(

@@ -19,7 +19,7 @@ def main() -> None:
     os.environ["CHAOSBOARD_STATE"] = str(state)
     with network(2) as net:
         victims = [net.start(space, "sleep", "600") for space in net.spaces]
-        until(lambda: all(networks.elsewhere(victim.pid) for victim in victims))
+        until(lambda: all(networks.is_in_other_network(victim.pid) for victim in victims))
         nodes = tuple(
             Node(space.name, f"{space.address}:80", control="process", control_params={"pid": victim.pid})
             for space, victim in zip(net.spaces, victims, strict=True)

@@ -115,7 +115,7 @@ def scene() -> None:
             stack.enter_context(started(*words))
         stack.enter_context(started("hold", STRANGERS))
         others = [target("store", STORE), target("strangers", STRANGERS), target("unused", UNUSED)]
-        with call_learning.watching(target("web", WEB), others) as watch:
+        with call_learning.watch_calls(target("web", WEB), others) as watch:
             for _ in range(3):
                 call(("127.0.0.1", WEB))
                 call(("127.0.0.1", UNUSED))
@@ -127,7 +127,7 @@ def outward() -> None:
     from engine.inspection.dependencies import call_learning
 
     with started("outward", WEB):
-        with call_learning.watching(target("web", WEB)) as watch:
+        with call_learning.watch_calls(target("web", WEB)) as watch:
             call(("127.0.0.1", WEB))
         report(watch)
 
@@ -136,7 +136,7 @@ def killed() -> None:
     """Dies while it watches, once its standard input has a line."""
     from engine.inspection.dependencies import call_learning
 
-    with call_learning.watching(target("web", WEB)):
+    with call_learning.watch_calls(target("web", WEB)):
         print(flush=True)
         sys.stdin.readline()
         os.kill(os.getpid(), signal.SIGKILL)

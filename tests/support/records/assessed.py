@@ -6,8 +6,8 @@ from itertools import count
 
 from engine.assessment import plan_parts as asks
 from engine.assessment.plan_parts import Journey, NotTested, Plan, Service, Step, Try
-from engine.assessment.questions import named
-from engine.assessment.reports.reporting import report
+from engine.assessment.questions import get_question
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.result import Report
 from engine.judge.result import Fault, OpenWork, Outage, Phase, Recovery, Result
 from engine.judge.result_parts.call_result import CallsOfJourney, CallsUnderFault, DeadConnections
@@ -141,7 +141,7 @@ def sound(planned: Step, question: str) -> Taken:
     users = USERS.get(name, ()) if planned.service != "worker" else ()
     if restart := {"deploy": DRAINED, "cold-start": STARTED}.get(question):
         return Taken(restart=restart)
-    if named(question).of_nodes:
+    if get_question(question).of_nodes:
         return {"db": Taken(9.0, BOTH), "queue": Taken(20.0, users, until=3.0)}.get(name, Taken())
     if question == asks.LOST_RESPONSE and name not in ("payments", "recommendations"):
         return Taken(10.0, () if name in OPTIONAL else users)
@@ -384,4 +384,4 @@ def example(runs: Iterable[object] = ()) -> tuple[Plan, list[Try]]:
 
 
 def example_report(runs: Iterable[object] = ()) -> Report:
-    return report(*example(runs))
+    return build_report(*example(runs))

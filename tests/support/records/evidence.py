@@ -21,6 +21,6 @@ def known(running: Volatility = ON_DISK, why_empty: str = "") -> Iterator[None]:
 
     with (
         patch.object(decision, "volatility_of", told),
-        patch.object(decision, "_why_empty", lambda service, live: why_empty),
+        patch.object(decision, "_why_comes_back_empty", lambda service, live: why_empty),
     ):
         yield

@@ -14,7 +14,7 @@ from apps.targets.models import Target
 from engine.assessment import NotTested, Options, Plan
 from engine.assessment.kinds import SINGLE_POINT
 from engine.assessment.plan_parts import CHECK, NODE_KILLED, Service
-from engine.assessment.reports.reporting import concluded
+from engine.assessment.reports.reporting import add_verdict
 from engine.assessment.result import Cell, Finding, Report
 from engine.judge.result import Result
 from engine.records.verdict import Judgement, Verdict
@@ -92,7 +92,7 @@ def finished(entry: Target, run: Run | None, pk: int | None = None, needed: str 
         **shared,
         options=Options().to_dict(),
         plan=plan.to_dict(),
-        report=concluded(report).to_dict(),
+        report=add_verdict(report).to_dict(),
         state="done",
         verdict="violated",
         steps=1,

@@ -127,7 +127,9 @@ class Team:
         self.add_experiment(LATE)
 
     def take_test_off(self) -> None:
-        editing.remove(self.test_list, ListedTest.objects.filter(experiment=self.experiments["slow"]), "ada")
+        editing.remove_tests(
+            self.test_list, ListedTest.objects.filter(experiment=self.experiments["slow"]), "ada"
+        )
         self.note("unlisted", test="slow")
 
     def put_test_back(self) -> None:

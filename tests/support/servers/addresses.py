@@ -39,7 +39,7 @@ def state(settings, monkeypatch, tmp_path: Path) -> Path:
 def links(state: Path) -> Iterator[None]:
     """Ends the link proxy that the test's board started."""
     yield
-    assert processes.stop(processes.marked(state)) == []
+    assert processes.stop(processes.find_processes(state)) == []
 
 
 @pytest.fixture

@@ -138,7 +138,7 @@ def networks_of(number: int) -> list[int]:
     pids = []
     for pid in psutil.pids():
         with suppress(EngineError):
-            if networks.number(pid) == number:
+            if networks.namespace_inode(pid) == number:
                 pids.append(pid)
     return pids
 
@@ -217,7 +217,7 @@ class Ruled(Victim):
             )
             self.servers[node.name] = server
             (self.folder / f"{node.name}.pid").write_text(str(server.pid))
-            until(lambda server=server: networks.listening([server.pid], server.pid) == [80])
+            until(lambda server=server: networks.listening_ports([server.pid], server.pid) == [80])
 
     def close(self) -> None:
         self.stack.close()

@@ -25,7 +25,7 @@ def application(environ, start_response):
 OF_ANOTHER_USER: Faults = {  # where processes of a victim do not run as root
     name: parameters
     for name, parameters in (ON_PROCESSES | ON_LINKS).items()
-    if name != "descriptors" or kernel_attributes.holds(CAP_SYS_RESOURCE)
+    if name != "descriptors" or kernel_attributes.has_capability(CAP_SYS_RESOURCE)
 }
 
 
@@ -90,16 +90,16 @@ class Postgres(Stock):
 
     def __init__(self, folder: Path) -> None:
         (folder / "postgres-data").mkdir()
-        self.data = rights.give(folder / "postgres-data")
+        self.data = rights.give_to_nobody(folder / "postgres-data")
         self.data.chmod(0o700)
         initdb = [str(Path(POSTGRES.get()).parent / "initdb"), "-D", str(self.data), "-U", "postgres"]
-        subprocess.run(rights.unprivileged(initdb), cwd="/", check=True, capture_output=True)
+        subprocess.run(rights.without_root(initdb), cwd="/", check=True, capture_output=True)
         super().__init__(folder)
 
     def command(self) -> list[str]:
         self.pid_file = self.data / "postmaster.pid"
         options = ["-D", str(self.data), "-p", str(self.port), "-k", str(self.data)]
-        return list(rights.unprivileged([POSTGRES.get(), *options]))
+        return list(rights.without_root([POSTGRES.get(), *options]))
 
     def wrong(self, state: Path) -> list[str]:
         """During a shutdown it still listens, and refuses every client."""

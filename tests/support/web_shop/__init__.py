@@ -15,7 +15,7 @@ import psycopg
 import redis
 
 from engine.host.network import ports
-from engine.lab.rights import give, unprivileged
+from engine.lab.rights import give_to_nobody, without_root
 from engine.stores.postgres.lab import POSTGRES
 from tests.support.harness.deadline import until
 
@@ -64,9 +64,15 @@ def _start(home: Path, *command: object, **environ: str) -> None:
 
 def _start_stores(folder: Path, port: dict[str, int]) -> None:
     (data := folder / "postgres").mkdir(0o700)
-    initdb = [str(Path(POSTGRES.get()).with_name("initdb")), "-D", str(give(data)), "-U", "postgres"]
-    subprocess.run(unprivileged([*initdb, "-N", "-E", "UTF8"]), cwd=data, check=True, capture_output=True)
-    _start(data, *unprivileged([POSTGRES.get(), "-D", str(data), "-p", str(port["postgres"]), "-k", ""]))
+    initdb = [
+        str(Path(POSTGRES.get()).with_name("initdb")),
+        "-D",
+        str(give_to_nobody(data)),
+        "-U",
+        "postgres",
+    ]
+    subprocess.run(without_root([*initdb, "-N", "-E", "UTF8"]), cwd=data, check=True, capture_output=True)
+    _start(data, *without_root([POSTGRES.get(), "-D", str(data), "-p", str(port["postgres"]), "-k", ""]))
     for role, more in (("primary", ""), ("replica", f"replicaof 127.0.0.1 {port['primary']}\n")):
         settings = folder / f"{role}.conf"
         settings.write_text(f"bind 127.0.0.1\nport {port[role]}\nrepl-diskless-sync-delay 0\n{more}")

@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.browser, pytest.mark.systems]
 
 def kill(board: Board, part: str) -> None:
     """kill -9, and wait until the supervisor has brought it back."""
-    (process,) = [p for p in processes.marked(board.state) if processes.part(p) == part]
+    (process,) = [p for p in processes.find_processes(board.state) if processes.part(p) == part]
     came_up = board.command.printed().count(f"  {part} ")
     os.kill(process.pid, signal.SIGKILL)
     until(lambda: board.command.printed().count(f"  {part} ") >= came_up + 2)  # that it died, that it is up

@@ -81,7 +81,7 @@ def dev(checkout):
             board = Board(state, root=checkout, module="tests.dev")
         yield board
         assert board.command.end().endswith("Stopped. 0 faults rolled back.\n")
-        assert processes.marked(state) == []
+        assert processes.find_processes(state) == []
         assert not (checkout / "var").exists()
     finally:
         clear(state)

@@ -45,9 +45,9 @@ def test_a_strip_is_the_same_on_the_live_page_and_in_the_report(page: Page) -> N
         for t, (good, total, p50, _) in enumerate(SECONDS)
     ]
     report = {
-        "Users": statuses.of_probes(intervals, ["web"], INJECTED_AT),
-        "shop": statuses.of_probes(intervals, ["web", "tcp"], INJECTED_AT),
-        **{node: statuses.of_node(intervals, node) for node in ("n1", "n2")},
+        "Users": statuses.spans_of_probes(intervals, ["web"], INJECTED_AT),
+        "shop": statuses.spans_of_probes(intervals, ["web", "tcp"], INJECTED_AT),
+        **{node: statuses.spans_of_node(intervals, node) for node in ("n1", "n2")},
     }
     by_second = {t: status for status, start, end in report["Users"] for t in range(start, end)}
     assert [by_second.get(t) for t in range(len(SECONDS))] == [second[-1] for second in SECONDS]

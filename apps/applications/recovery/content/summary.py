@@ -22,7 +22,10 @@ from engine.formats.text import count, seconds, uncapitalize
 
 
 def headline(figures: Figures) -> str:
-    """Speaks of objectives only if each test that passed has also met them. A test may have limits of its own."""
+    """Returns the report's headline, such as "shop met its objectives in all 5 tests".
+
+    It names the objectives only if each passed test has also met them. A test may have limits of its own.
+    """
     name, tally = figures.application, figures.tally
     if not tally.total:
         return f"{name} had no tests"
@@ -64,7 +67,7 @@ def _recovery_tile(figures: Figures) -> Tile:
 
 
 def _loss_tile(figures: Figures) -> Tile:
-    """Shows the worse of the RPO and the limit on lost writes."""
+    """Returns the tile *Data loss*, with the worse of the RPO and the limit on lost writes."""
     rpo, writes = figures.rpo, figures.max_lost_writes
     if writes.worst is None:
         measured = "not checked"
@@ -81,7 +84,7 @@ def _loss_tile(figures: Figures) -> Tile:
 
 
 def _objective_tile(key: str, name: str, objective: StateOfObjective, measured: str, exceeding: int) -> Tile:
-    """`exceeding` counts the runs of the period that exceeded the objective of their time."""
+    """Returns an objective's tile. `exceeding` counts the runs that exceeded the limit of their time."""
     if objective.exceeded_in:
         notes = [f"in {count(len(objective.exceeded_in), 'test')}, at the end of the period"]
     else:
@@ -108,7 +111,7 @@ def _counts_in_words(counts: dict[str, int]) -> str:
     return " · ".join(f"{number:,} {words}" for words, number in counts.items() if number)
 
 
-def changes_of_objectives(figures: Figures, period: Period) -> Iterator[str]:
+def describe_objective_changes(figures: Figures, period: Period) -> Iterator[str]:
     for change in figures.changes_of_objectives:
         day = day_in_words(change.at, period)
         for key, name in OBJECTIVES.items():
@@ -123,7 +126,7 @@ def changes_of_objectives(figures: Figures, period: Period) -> Iterator[str]:
                 yield f"The {name} changed from {limit_in_words(key, before)} to {limit_in_words(key, after)} on {day}."
 
 
-def not_covered(figures: Figures, period: Period) -> Iterator[str]:
+def describe_coverage_gaps(figures: Figures, period: Period) -> Iterator[str]:
     gaps = figures.not_covered
     groups = {
         "Never tested": [test for test in gaps.never_run if not test.runs],
@@ -143,14 +146,14 @@ def not_covered(figures: Figures, period: Period) -> Iterator[str]:
         if objective.state == OPEN_OBJECTIVE and objective.open_in:
             named = list_in_words(f"“{test.title}”" for test in figures.tests if test.id in objective.open_in)
             yield f"The {OBJECTIVES[objective.key]} stays open until it is met in {named}."
-    yield from _skipped_runs(figures, period)
+    yield from _describe_skipped_runs(figures, period)
     if figures.runs:
         yield f"All tests ran in the environment {gaps.environment}, {_load_in_words(gaps.load)}."
     yield f"{gaps.backups} Failures without a test were not measured."
     yield from gaps.unknown
 
 
-def _skipped_runs(figures: Figures, period: Period) -> Iterator[str]:
+def _describe_skipped_runs(figures: Figures, period: Period) -> Iterator[str]:
     days = defaultdict(list)
     for skipped in figures.not_covered.skipped:
         days[skipped.title, skipped.reason].append(day_in_words(skipped.at, period))

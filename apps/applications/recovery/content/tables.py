@@ -15,7 +15,7 @@ from apps.assessments.lists.period import Figures, FiguresOfTest, FindingInPerio
 from apps.assessments.lists.period.findings import ACCEPTED, FIXED
 from apps.hours.periods import Period
 from apps.reports.templatetags.figures import pill
-from engine.formats.text import capitalize, count, seconds, shown, uncapitalize
+from engine.formats.text import capitalize, count, display_word, seconds, uncapitalize
 from engine.records.verdict import Verdict
 
 IMPACTS = {"errors": "Got errors", "unaffected": "Not affected"}
@@ -40,8 +40,8 @@ class Cell:
 Row = dict[str, Cell]
 
 
-def tests(figures: Figures, period: Period) -> Iterator[Row]:
-    """Yields the failed tests first, and those that were taken off the list last."""
+def rows_of_tests(figures: Figures, period: Period) -> Iterator[Row]:
+    """Yields a row for each test: the failed ones first, and those taken off the list last."""
     order = (states.FAILED, states.PASSED, states.OUTDATED, states.NEVER_RUN)
     for test in sorted(figures.tests, key=lambda test: order.index(test.state)):
         yield _test_row(test, test.latest, Cell(test.word, test.why_outdated, pill=test.pill), period)
@@ -68,7 +68,7 @@ def _test_row(
 
 
 def _recovery_cell(run: RunOfTest | None, others: Sequence[RunOfTest] = ()) -> Cell:
-    """Names the worst of the other runs too, if it exceeded the RTO and this one did not."""
+    """Returns the run's recovery time. Notes the worst of the `others` if only those exceeded the RTO."""
     if run is None:
         return Cell(NOTHING)
     is_bad, note = run.meets_rto is False or not run.has_recovered, ""
@@ -88,7 +88,7 @@ def _loss_cell(run: RunOfTest | None, others: Sequence[RunOfTest] = ()) -> Cell:
     return Cell(words.loss_in_words(run), note, is_bad=words.is_loss_too_high(run))
 
 
-def failures(figures: Figures, period: Period) -> Iterator[Row]:
+def failure_rows(figures: Figures, period: Period) -> Iterator[Row]:
     """Yields one row for each series of failed runs of a test, the oldest first."""
     series: list[tuple[list[RunOfTest], RunOfTest | None, bool]] = []
     listed: list[FiguresOfTest | FormerTest] = [*figures.tests, *figures.former_tests]
@@ -114,7 +114,7 @@ def failures(figures: Figures, period: Period) -> Iterator[Row]:
         }
 
 
-def findings(figures: Figures, period: Period) -> Iterator[Row]:
+def finding_rows(figures: Figures, period: Period) -> Iterator[Row]:
     known = [*(test.latest for test in figures.tests if test.latest), *figures.runs]
     titles = {run.run: run.title for run in known if run.run}
     for finding in sorted(figures.findings, key=lambda finding: finding.state == FIXED):
@@ -142,7 +142,7 @@ def _verified_cell(finding: FindingInPeriod, period: Period) -> Cell:
     return Cell("Open", pill="bad")
 
 
-def incidents(figures: Figures, period: Period) -> Iterator[Row]:
+def incident_rows(figures: Figures, period: Period) -> Iterator[Row]:
     for incident in figures.incidents:
         if incident.ended_at:
             duration = Cell(seconds(incident.duration))
@@ -164,7 +164,7 @@ def incidents(figures: Figures, period: Period) -> Iterator[Row]:
         }
 
 
-def people(figures: Figures, period: Period) -> Iterator[Row]:
+def people_rows(figures: Figures, period: Period) -> Iterator[Row]:
     """Yields one row for the runs that have the same requester, approver and way of starting."""
     groups = defaultdict(list)
     for run in figures.runs:
@@ -187,7 +187,7 @@ def _people_cells(run: RunOfTest) -> Row:
     }
 
 
-def runs(figures: Figures, period: Period) -> Iterator[Row]:
+def run_rows(figures: Figures, period: Period) -> Iterator[Row]:
     has_versions = any(run.version for run in figures.runs)
     for run in figures.runs[-MAX_RUNS:]:
         version = Cell(Truncator(run.version).chars(MAX_VERSION) or NOTHING)
@@ -195,7 +195,7 @@ def runs(figures: Figures, period: Period) -> Iterator[Row]:
             "Run": Cell(str(run.run or NOTHING), url=_run_url(run)),
             "Time": Cell(words.time_in_words(run.at, period)),
             "Test": Cell(run.title, "" if run.is_counted else "Repeat to verify a fix, not counted"),
-            "Result": Cell(shown(run.verdict), pill=pill(run.verdict)),
+            "Result": Cell(display_word(run.verdict), pill=pill(run.verdict)),
             "Recovery time": _recovery_cell(run),
             "Lost data": _loss_cell(run),
             **({"Version": version} if has_versions else {}),

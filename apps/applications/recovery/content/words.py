@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from datetime import datetime
 
 from apps.assessments.lists.period import RunOfTest
-from apps.hours.periods import Period, local
+from apps.hours.periods import Period, to_local_time
 from engine.formats import text
 from engine.formats.text import count
 from engine.records.verdict import Verdict
@@ -16,13 +16,13 @@ MAX_NAMED = 6  # days, runs or tests in one phrase
 
 def day_in_words(moment: datetime, period: Period) -> str:
     """Returns `21 Dec`, with the year unless the whole period lies in it."""
-    day = local(moment)
+    day = to_local_time(moment)
     is_plain = period.first.year == period.last.year == day.year
     return f"{day.day}\N{NO-BREAK SPACE}{day:%b}" + ("" if is_plain else f" {day.year}")
 
 
 def time_in_words(moment: datetime, period: Period) -> str:
-    return f"{day_in_words(moment, period)}, {local(moment):%H:%M}"
+    return f"{day_in_words(moment, period)}, {to_local_time(moment):%H:%M}"
 
 
 def day_and_run(moment: datetime, run: int | None, period: Period) -> str:

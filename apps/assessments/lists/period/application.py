@@ -27,7 +27,7 @@ LONGEST_ASSESSMENT = timedelta(days=1)  # the history of a list may begin only w
 
 def figures_of(entry: Target, start: datetime, end: datetime) -> parts.Figures:
     """Returns what was true of the application with this entry service. The caller checks that the reader sees it."""
-    members, objectives, listed = states.at_moment([entry.pk], end)[entry.pk]
+    members, objectives, listed = states.applications_at([entry.pk], end)[entry.pk]
     names, limits = history.names_at(entry, end), ObjectivesOverTime(entry.pk)
     in_period = results_between(start, end).filter(test__test_list__entry=entry)
     latest = {each.test.pk: each.result.pk for each in listed if each.result}
@@ -72,19 +72,19 @@ def figures_of(entry: Target, start: datetime, end: datetime) -> parts.Figures:
         runs=runs,
         totals=totals_of(in_period),
         findings=tuple(findings_between(members, start, end)),
-        incidents=tuple(_incidents(members, start, end, limits, names.services)),
+        incidents=tuple(_real_incidents(members, start, end, limits, names.services)),
         not_covered=parts.NotCovered(
             never_run=tuple(test for test in tests if test.state == states.NEVER_RUN),
             not_run_in_period=tuple(test for test in tests if test.latest and not test.runs),
             skipped=tuple(_skipped_runs(entry, start, end, titles)),
             load=(min(loads), max(loads)) if loads else None,
             environment=names.environment,
-            unknown=tuple(_unknown(list(described.values()), limits.recorded_since)),
+            unknown=tuple(_describe_unrecorded_data(list(described.values()), limits.recorded_since)),
         ),
     )
 
 
-def _incidents(
+def _real_incidents(
     services: Collection[int],
     start: datetime,
     end: datetime,
@@ -92,7 +92,7 @@ def _incidents(
     names: Mapping[int, str],
 ) -> Iterator[parts.RealIncident]:
     overlaps = Q(target__in=services, began_at__lt=end) & ~Q(ended_at__lt=start)
-    rows = story.mains(story.TABS["real"] & overlaps).select_related("target").defer("logs")
+    rows = story.main_incidents(story.TABS["real"] & overlaps).select_related("target").defer("logs")
     for summary in story.summaries(rows.order_by("began_at", "pk")):
         incident = summary.incident
         duration = min(incident.lasted, (end - incident.began_at).total_seconds())
@@ -124,7 +124,7 @@ def _hide_foreign_runs(entry: Target, runs: Mapping[int, parts.RunOfTest]) -> di
 def _skipped_runs(
     entry: Target, start: datetime, end: datetime, titles: Mapping[int, str]
 ) -> Iterator[parts.SkippedRun]:
-    """Leaves out the schedules of experiments that were no tests of the application in the period."""
+    """Yields the scheduled runs that did not start, for the list and for the experiments on it."""
     tests = ListedTest._base_manager.filter(pk__in=titles).exclude(experiment=None)
     subjects: dict[int | None, str] = {None: ""}
     subjects |= {experiment: titles[key] for key, experiment in tests.values_list("pk", "experiment")}
@@ -134,7 +134,7 @@ def _skipped_runs(
             yield parts.SkippedRun(at, subjects[experiment], reason)
 
 
-def _unknown(runs: Sequence[RunOfTest], recorded_since: datetime | None) -> Iterator[str]:
+def _describe_unrecorded_data(runs: Sequence[RunOfTest], recorded_since: datetime | None) -> Iterator[str]:
     if recorded_since and runs and runs[0].at < recorded_since - LONGEST_ASSESSMENT:
         day = f"{recorded_since.day} {recorded_since:%B %Y}"
         yield (

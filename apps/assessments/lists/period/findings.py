@@ -26,13 +26,17 @@ STATE_AFTER: dict[str, str] = {
 
 
 def findings_between(services: Collection[int], start: datetime, end: datetime) -> list[FindingInPeriod]:
-    """Returns those of tests on these services, the most harmful first."""
+    """Returns the findings on these services that were not closed in the period, the worst first."""
     rows = Finding.objects.filter(~Q(closed_at__lt=start), target__in=services)
     events = FindingEvent.objects.filter(finding__in=rows, kind__in=STATE_AFTER, at__lt=end)
     histories = defaultdict(list)
     for event in events.order_by("at", "pk"):
         histories[event.finding_id].append(event)
-    return [_describe(row, histories[row.pk]) for row in rows if _belongs(histories[row.pk], start)]
+    return [
+        _describe_finding(row, histories[row.pk])
+        for row in rows
+        if _belongs_to_period(histories[row.pk], start)
+    ]
 
 
 def defects_open_at(moment: datetime) -> QuerySet[Finding]:
@@ -43,13 +47,13 @@ def defects_open_at(moment: datetime) -> QuerySet[Finding]:
     return rows
 
 
-def _belongs(history: Sequence[FindingEvent], start: datetime) -> bool:
+def _belongs_to_period(history: Sequence[FindingEvent], start: datetime) -> bool:
     state = STATE_AFTER[history[-1].kind] if history else ""
     return bool(state) and not (state == FIXED and history[-1].at < start)
 
 
-def _describe(row: Finding, history: Sequence[FindingEvent]) -> FindingInPeriod:
-    found, first, last = veiled.public(row.shown), history[0], history[-1]
+def _describe_finding(row: Finding, history: Sequence[FindingEvent]) -> FindingInPeriod:
+    found, first, last = veiled.public_finding(row.shown), history[0], history[-1]
     described = FindingInPeriod(
         id=row.pk,
         title=found.title,

@@ -18,8 +18,8 @@ def measured_value(result: ListedResult, key: str) -> float | None:
     return result.lost_for if key == "rpo" else result.lost
 
 
-def meets(result: ListedResult, key: str, limits: Objectives) -> bool | None:
-    """Returns None if the objective is not set, or if the result can't tell."""
+def meets_objective(result: ListedResult, key: str, limits: Objectives) -> bool | None:
+    """Returns whether the result meets the objective `key`, or None if that is unset or can't be told."""
     value, limit = measured_value(result, key), getattr(limits, key)
     if limit is None or result.verdict == Verdict.UNKNOWN:
         return None
@@ -38,7 +38,7 @@ def judge_objectives(tests: Sequence[StateOfTest], limits: Objectives) -> dict[s
 
 
 def _judge_objective(key: str, tests: Sequence[StateOfTest], limits: Objectives) -> StateOfObjective:
-    measuring = [each for each in tests if _measures(each, key)]
+    measuring = [each for each in tests if _can_measure(each, key)]
     values = [
         (value, each.result)
         for each in measuring
@@ -48,7 +48,7 @@ def _judge_objective(key: str, tests: Sequence[StateOfTest], limits: Objectives)
     at, run = (result.at, result.run_id) if result else (None, None)
     if (limit := getattr(limits, key)) is None:
         return StateOfObjective(key, None, NOT_SET, worst, at, run)
-    said = {each.test.pk: _state_in(each, key, limits) for each in measuring}
+    said = {each.test.pk: _objective_state_in(each, key, limits) for each in measuring}
     exceeded, undecided, met = (
         tuple(test for test, own in said.items() if own == state) for state in (EXCEEDED, OPEN, MET)
     )
@@ -61,8 +61,8 @@ def _judge_objective(key: str, tests: Sequence[StateOfTest], limits: Objectives)
     return StateOfObjective(key, limit, state, worst, at, run, exceeded, undecided, met)
 
 
-def _measures(test: StateOfTest, key: str) -> bool:
-    """A test that never ran may measure any objective.
+def _can_measure(test: StateOfTest, key: str) -> bool:
+    """Returns whether the test can measure the objective `key`. A test that never ran may measure any.
 
     A question that passes although its outage lasts until the rollback, such as *db is down*, measures no recovery.
     """
@@ -76,8 +76,8 @@ def _measures(test: StateOfTest, key: str) -> bool:
     return measured_value(result, key) is not None and not is_expected
 
 
-def _state_in(test: StateOfTest, key: str, limits: Objectives) -> str:
-    is_within = meets(test.result, key, limits) if test.result else None
+def _objective_state_in(test: StateOfTest, key: str, limits: Objectives) -> str:
+    is_within = meets_objective(test.result, key, limits) if test.result else None
     if test.state == states.FAILED and is_within is False:
         return EXCEEDED
     return MET if test.state == states.PASSED and is_within else OPEN

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from django.db.models import Count, Q, QuerySet
 
 from apps.assessments.lists.models import ListedResult
-from apps.assessments.lists.period.objectives import meets
+from apps.assessments.lists.period.objectives import meets_objective
 from apps.assessments.lists.period.parts import RunOfTest, Totals
 from engine.experiment.objectives import Objectives
 from engine.records.verdict import Verdict
@@ -44,7 +44,10 @@ class Recoveries(NamedTuple):
 
 
 def recoveries_of(results: QuerySet[ListedResult]) -> Recoveries:
-    """Leaves out the outages that chaosboard chose to keep: those of alert tests, and of questions until their rollback."""
+    """Returns the median recovery time of these results, with the counts behind it.
+
+    Leaves out the outages that chaosboard chose to keep: those of alert tests, and of questions until their rollback.
+    """
     decided = results.filter(COUNTED, tests_alerts=False).exclude(verdict=Verdict.UNKNOWN).order_by()
     decided = decided.exclude(needed_rollback=True, has_recovered=True, assessment__isnull=False)
     measured = decided.filter(Q(recovery_time__isnull=False) | Q(has_recovered=False))
@@ -72,9 +75,9 @@ def describe_run(result: ListedResult, title: str, limits: Objectives) -> RunOfT
         lost_for=result.lost_for,
         written=result.written,
         objectives=limits,
-        meets_rto=meets(result, "rto", limits),
-        meets_rpo=meets(result, "rpo", limits),
-        meets_max_lost_writes=meets(result, "max_lost_writes", limits),
+        meets_rto=meets_objective(result, "rto", limits),
+        meets_rpo=meets_objective(result, "rpo", limits),
+        meets_max_lost_writes=meets_objective(result, "max_lost_writes", limits),
         requested_by=details.get("requested_by"),
         approved_by=details.get("approved_by"),
         is_scheduled=result.is_scheduled,

@@ -38,7 +38,7 @@ class Typesetter(logging.Handler):
                 self._on_page(page)
 
     def lay_out(self, html: str, style: str, drawing_style: str) -> int:
-        """Returns the number of pages before the appendix."""
+        """Lays out the HTML, and returns the number of pages before the appendix."""
         html = html.replace("</body>", f'<div id="{END}"></div></body>')
         self._document = self._render(html, style, drawing_style)
         if _just_overflows(self._document):
@@ -69,6 +69,6 @@ def _load_fonts() -> Any:
 
 
 def _just_overflows(document: Any) -> bool:
-    """Whether a second page has only a few lines. Longer documents take too long to lay out twice."""
+    """Returns whether a second page has only a few lines. Longer documents take too long to lay out twice."""
     last = document.pages[-1].anchors
     return len(document.pages) == 2 and APPENDIX not in last and END in last and last[END][1] < FEW_LINES

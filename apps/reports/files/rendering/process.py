@@ -76,6 +76,7 @@ class Renderer:
             self.stop_child()
 
     def _ask(self, **request: object) -> dict[str, Any]:
+        """Sends one request to the child, and returns its answer. Raises Refused if the child ends first."""
         assert self.child.stdin
         assert self.child.stdout
         with suppress(BrokenPipeError):  # it may have said why it ended
@@ -97,7 +98,10 @@ class Renderer:
 
 @contextmanager
 def use_renderer(pango: str = "") -> Iterator[Renderer]:
-    """Waits for earlier PDFs. `pango` is the folder of a fetched Pango. Raises Busy or Refused."""
+    """Waits for earlier PDFs, and yields the renderer. Raises Busy or Refused.
+
+    `pango` is the folder of a fetched Pango.
+    """
     with take_turn():
         renderer = _find_or_start_renderer(pango)
         limit = _call_later(TIME_LIMIT, renderer.interrupt_pdf)

@@ -34,5 +34,5 @@ def report_step(step: str) -> None:
 @require_GET
 @never_cache
 def show_step(request: HttpRequest, key: str) -> JsonResponse:
-    """Answers with an empty step if the request has ended, or has gone to another site."""
+    """Returns the export's current step, which is empty if it has ended or runs on another site."""
     return JsonResponse({"step": _steps.get(key, "")})

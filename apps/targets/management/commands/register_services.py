@@ -7,7 +7,7 @@ from apps.targets.services import register
 from engine.errors import BadInput, EngineError, Problem
 from engine.formats import document
 from engine.formats.json_object import Json
-from engine.target.local_paths import anchored_document
+from engine.target.local_paths import make_paths_absolute
 
 
 class Command(BaseCommand):
@@ -26,7 +26,7 @@ class Command(BaseCommand):
             services = data.get("targets") if isinstance(data, dict) else None
             if not isinstance(services, list):
                 raise BadInput([Problem("targets", "is missing: a list of services")])
-            saved = register(anchored_document(_with_journeys(services, data)), may_break=force)
+            saved = register(make_paths_absolute(_with_journeys(services, data)), may_break=force)
         except (OSError, UnicodeDecodeError) as error:
             raise CommandError(f"{file} cannot be read: {error}", returncode=3) from None
         except EngineError as error:

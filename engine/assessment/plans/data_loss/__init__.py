@@ -44,7 +44,7 @@ class Guard:
         self._application = {entry, *(workers - called)}
         self._is_allowed, self._live = is_allowed, live
 
-    def applied(
+    def mark_or_drop(
         self, steps: Sequence[Step], not_tested: Sequence[NotTested] = ()
     ) -> tuple[tuple[Step, ...], tuple[NotTested, ...]]:
         """Marks the steps that can destroy data if that is allowed. Otherwise their questions become gaps."""
@@ -60,7 +60,7 @@ class Guard:
                 first_risks: dict[str, Risk] = {}
                 for question, risk in risks:
                     first_risks.setdefault(question, risk)
-                gaps += [_gap(step, question, risk) for question, risk in first_risks.items()]
+                gaps += [_consent_gap(step, question, risk) for question, risk in first_risks.items()]
                 if safe := set(step.asked) - first_risks.keys():
                     kept.append(step.only(safe))
         return tuple(kept), tuple(gaps)
@@ -68,7 +68,7 @@ class Guard:
     @host_snapshot.taken()
     def refuse_new_risks(self, steps: Iterable[Step]) -> None:
         """Raises NeedsConsent if a step of a stored plan can destroy data now, although the plan did not say so."""
-        _, gaps = self.applied([step for step in steps if not step.may_lose_data])
+        _, gaps = self.mark_or_drop([step for step in steps if not step.may_lose_data])
         if gaps:
             raise NeedsConsent("Can't resume the assessment.", gaps[0])
 
@@ -110,6 +110,6 @@ def refuse_unmarked(entry: str, services: Iterable[Target], step: Step) -> None:
     Guard(entry, others, is_allowed=False, live=False).refuse_new_risks([step])
 
 
-def _gap(step: Step, question: str, risk: Risk) -> NotTested:
+def _consent_gap(step: Step, question: str, risk: Risk) -> NotTested:
     gap = NotTested(step.service, step.dependency, question, f"{REASON} {risk.why}", REMEDY, ALLOW)
     return replace(gap, remedy=MARK_REMEDY, unmarked=risk.service) if risk.can_be_marked else gap

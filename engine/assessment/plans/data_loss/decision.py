@@ -98,7 +98,7 @@ def _is_started_by_chaosboard(service: Target) -> bool:
 
 def _is_cache(store: Target, live: bool) -> bool:
     """Returns whether the store may be a cache: it works in memory, and is not known to write its data to disk."""
-    if not kinds.of(store.kind).in_memory:
+    if not kinds.facts_of(store.kind).in_memory:
         return False
     return host_snapshot.once(volatility_of)(store, live=live).volatile is not Volatile.NONE
 
@@ -116,7 +116,9 @@ def _why_store_at_risk(service: Target, question: str, fault: Fault, verb: str, 
     if FaultTrait.FAILS_OVER in fault.traits:  # it may end the leader, whose own files then don't matter
         running = host_snapshot.once(volatility_of)(service, live=live)
         return running.why if running.volatile in LEADER_ENDS else ""
-    may_elect = Trait.SPARES_LEADER in questions.named(question).traits  # an election that nothing calls for
+    may_elect = (
+        Trait.SPARES_LEADER in questions.get_question(question).traits
+    )  # an election that nothing calls for
     spares_leader = all(map(blast_radius.spares_leader, fault.nodes))
     if _may_end_node(fault, verb):
         endangered = FOLLOWER_ENDS if spares_leader else LEADER_ENDS
@@ -127,7 +129,7 @@ def _why_store_at_risk(service: Target, question: str, fault: Fault, verb: str, 
     running = host_snapshot.once(volatility_of)(service, live=live)
     if running.volatile in endangered:
         return running.why
-    return _why_empty(service, live) if running.without_files in endangered else ""
+    return _why_comes_back_empty(service, live) if running.without_files in endangered else ""
 
 
 @host_snapshot.once
@@ -148,24 +150,28 @@ def _why_untyped_store(service: Target, live: bool) -> str:
 
 
 def _why_too_many(fault: Fault, service: Target) -> str:
-    """No setting proves that a cluster forms again, or that a server without a log repairs its files."""
+    """Returns a sentence if the fault kills most nodes, or the only server. No setting proves that a cluster forms again,
+    or that a server without a log repairs its files.
+    """
     if len(service.nodes) > 1:
         is_majority = 2 * fault.max_nodes(service) > len(service.nodes)
         return "It kills most or all nodes at once." if is_majority else ""
-    facts = kinds.of(service.kind)
+    facts = kinds.facts_of(service.kind)
     return (
         "It kills the only server." if "all" in fault.nodes and not (facts.durable or facts.in_memory) else ""
     )
 
 
 def _may_fail_over(fault: Fault, question: str) -> bool:
-    hits_leader = questions.named(question).traits & (Trait.HITS_LEADER | Trait.ISOLATES | Trait.HANDS_OVER)
+    hits_leader = questions.get_question(question).traits & (
+        Trait.HITS_LEADER | Trait.ISOLATES | Trait.HANDS_OVER
+    )
     return FaultTrait.FREEZES in fault.traits or bool(hits_leader)
 
 
 @host_snapshot.once
-def _why_empty(service: Target, live: bool) -> str:
-    """Any node may be the leader by the time of its step, so each one counts."""
+def _why_comes_back_empty(service: Target, live: bool) -> str:
+    """Returns a sentence if any node would restart without its data, since any may be the leader by then."""
     if not live:
         return f"Can't check whether {service.name} comes back with its data. {NOT_ASKED}"
     return next(filter(None, map(next_start.why_empty, service.nodes)), "")

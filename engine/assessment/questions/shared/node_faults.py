@@ -8,8 +8,8 @@ from engine.target import Target
 RECONNECT = 15.0  # seconds that callers get to follow a failover
 
 
-def kills(subject: Subject, nodes: str, usual: float, until: Until) -> list[Scenario]:
-    """Kills one of several nodes, and keeps it down where its driver can."""
+def plan_node_kills(subject: Subject, nodes: str, usual: float, until: Until) -> list[Scenario]:
+    """Returns the scenarios that kill one of several nodes, and keep it down where its driver can."""
     ways: list[Json] = [{"nodes": nodes, "keep_down": True}, {"nodes": nodes}]
     if subject.shape != CLUSTER and any(node.control == "kubernetes" for node in subject.service.nodes):
         # A Service drops a pod at once after a crash, but a pod that is kept down only after its probe.
@@ -18,7 +18,7 @@ def kills(subject: Subject, nodes: str, usual: float, until: Until) -> list[Scen
     return [[Asking("kill", parameters, usual, longest, until)] for parameters in ways]
 
 
-def stopping(service: Target) -> tuple[str, Json]:
+def fault_to_stop_all(service: Target) -> tuple[str, Json]:
     """Returns the fault that keeps all nodes down, with its parameters. A workload replaces a stopped pod."""
     if any(driver.is_replaced(node) for node in service.nodes[:1] if (driver := control(node))):
         return "scale", {"nodes": "one", "replicas": 0}

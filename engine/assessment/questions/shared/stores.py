@@ -13,12 +13,12 @@ from engine.target.capabilities import Follow, Lock, Sessions
 
 
 def is_written(subject: Subject) -> bool:
-    """Whether the service is a store that these questions know, and a journey may write to it."""
+    """Returns whether the service is a store that these questions know, and a journey may write to it."""
     is_known = any(not why_not_supported(node, Lock) for node in subject.service.nodes[:1])
     return is_known and subject.has_callers and any(journey.changes_data for journey in subject.journeys)
 
 
-def writer(service: Target) -> str:
+def writer_selector(service: Target) -> str:
     return "leader" if shape_of(service) == CLUSTER else "all"
 
 
@@ -28,7 +28,7 @@ def effects_in(subject: Subject) -> list[Effect]:
 
 
 def may_use_tls(subject: Subject) -> bool:
-    """Many clients use TLS whenever the server offers it."""
+    """Returns whether the store uses or offers TLS. Many clients use it whenever it is offered."""
     with suppress(EngineError):
         for node in subject.service.nodes[: subject.is_live]:
             driver = driver_for(node, Sessions)[1]
@@ -38,7 +38,7 @@ def may_use_tls(subject: Subject) -> bool:
 
 
 def is_replica(subject: Subject) -> bool:
-    """Whether a service of one node follows another one, as behind the reader address of a managed database."""
+    """Returns whether a service of one node follows another, like a managed database's reader address."""
     if not subject.is_live or subject.service.connection.port_only or not subject.service.nodes:
         return False
     node = subject.service.nodes[0]

@@ -20,18 +20,20 @@ class Shortage(NamedTuple):
     fix: str
 
 
-def lost_with_host(observation: Observation) -> Shortage | None:
+def shortage_after_host_loss(observation: Observation) -> Shortage | None:
     """Returns why no failover could come, if the run has killed too many members for one."""
     return _shortage(
         observation, sum(len(fault.nodes) for fault in observation.result.faults if fault.service)
     )
 
 
-def of_other_hosts(observation: Observation) -> Outcome:
-    """After a failover, the host of another node may still be the weak one. The leader can be on any of them."""
+def check_other_hosts(observation: Observation) -> Outcome:
+    """Returns a risk if losing another node's host would leave too few members, since any node can be leader."""
     beside = observation.plan.store.members_beside if observation.plan.store else {}
     node = max(beside, key=beside.__getitem__, default="")
-    if lost_with_host(observation):  # the failover shows that there are more members than the service lists
+    if shortage_after_host_loss(
+        observation
+    ):  # the failover shows that there are more members than the service lists
         return Clear()
     if not (shortage := _shortage(observation, beside.get(node, 0))):
         return Clear()
@@ -40,7 +42,7 @@ def of_other_hosts(observation: Observation) -> Outcome:
 
 
 def _shortage(observation: Observation, lost: int) -> Shortage | None:
-    """Returns None if enough members remain without `lost` of them."""
+    """Returns the shortage that the loss of `lost` coordinator members causes, or None if enough remain."""
     if not (lost and observation.plan.store):
         return None
     store, coordinator = (
@@ -63,7 +65,7 @@ def _shortage(observation: Observation, lost: int) -> Shortage | None:
     return Shortage(cause, replace(store, tried=manager.settings).advice("host-down").as_fix)
 
 
-def of_whole(observation: Observation) -> Outcome | None:
+def check_coordinator_down(observation: Observation) -> Outcome | None:
     """Judges only whether the leader took writes. No setting helps clients that must ask the coordinator for it."""
     result = observation.result
     if not result.cluster:

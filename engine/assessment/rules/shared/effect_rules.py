@@ -7,7 +7,7 @@ from typing import NamedTuple
 from engine.assessment import kinds
 from engine.assessment.questions import Trait
 from engine.assessment.rules import Clear, Found, History, NotMeasured, Outcome
-from engine.assessment.signs.effect_signs import remedy_for_unread, too_few_passes, unread
+from engine.assessment.signs.effect_signs import remedy_for_unread, too_few_passes, why_effects_unread
 from engine.assessment.signs.observations import Observation, Seen
 from engine.formats import text
 from engine.judge.journey_outcomes.journey_effects import Words
@@ -32,13 +32,15 @@ class Wrong(NamedTuple):
 
     @property
     def total(self) -> int:
-        """As in the run's report. A pass that was never acknowledged can't be lost, but it can be duplicated."""
+        """Returns the passes that could have gone wrong. An unacknowledged one can be duplicated, but not lost."""
         found = 0 if self.marks[0].kind == LOST else self.effect.found or 0
         return max(self.effect.acknowledged, found, self.number)
 
 
-def _select(observation: Observation, kind: str, is_own: Callable[[WrongMark], bool]) -> list[Wrong]:
-    """The effect with the most marks comes first. Marks that were still arriving are late, and not lost."""
+def _select_wrong_passes(
+    observation: Observation, kind: str, is_own: Callable[[WrongMark], bool]
+) -> list[Wrong]:
+    """Returns the wrong passes of each effect, the most first. Marks still arriving are late, and not lost."""
     selected = []
     reports_allowed = kind == LOST and observation.plan.objectives.limits_loss  # as a risk
     for journey in observation.journeys:
@@ -54,32 +56,32 @@ def _select(observation: Observation, kind: str, is_own: Callable[[WrongMark], b
 
 
 def during_fault(observation: Observation, kind: str) -> list[Wrong]:
-    """The pulses of a fault count together."""
-    return _select(
+    """Returns the passes that were lost or duplicated under this fault, with all its pulses together."""
+    return _select_wrong_passes(
         observation, kind, lambda mark: observation.step.question(mark.fault) == observation.question
     )
 
 
 def without_fault(observation: Observation, kind: str) -> list[Wrong]:
-    """Returns the marks from before the run's first fault, to the observation of that fault alone."""
+    """Returns the wrong passes from before the run's first fault, but only for that fault's observation."""
     first = observation.result.faults[0]
     stands_for_it = (
         observation.has(Trait.DEPLOYS) and observation.step.question(first.id) == observation.question
     )
     is_first = observation.first_fault == first or stands_for_it
-    return _select(observation, kind, lambda mark: not mark.fault) if is_first else []
+    return _select_wrong_passes(observation, kind, lambda mark: not mark.fault) if is_first else []
 
 
 def caused_by_fault(observation: Observation, kind: str, history: History) -> list[Wrong]:
-    """An application that loses or duplicates without a fault does so during one too. The fault must add to that."""
+    """Returns the wrong passes under the fault, where they exceed what the application does without one."""
     return [
         wrong
         for wrong in during_fault(observation, kind)
-        if wrong.number > _by_chance(observation, wrong, kind, history)
+        if wrong.number > _most_by_chance(observation, wrong, kind, history)
     ]
 
 
-def _by_chance(observation: Observation, wrong: Wrong, kind: str, history: History) -> float:
+def _most_by_chance(observation: Observation, wrong: Wrong, kind: str, history: History) -> float:
     """Returns the most marks that the rate before the faults explains: their mean and three standard deviations."""
     names = wrong.journey.name, wrong.effect.name
     earlier = sum(
@@ -102,7 +104,7 @@ def _by_chance(observation: Observation, wrong: Wrong, kind: str, history: Histo
     return mean + 3 * math.sqrt(mean)
 
 
-def found(service: str, sentence: str, wrong: list[Wrong]) -> Found:
+def finding_from_marks(service: str, sentence: str, wrong: list[Wrong]) -> Found:
     worst = wrong[0]
     in_run = max((getattr(worst.effect, mark.kind, 0) or 0 for mark in worst.marks), default=0)
     if in_run > worst.number:
@@ -121,9 +123,11 @@ def found(service: str, sentence: str, wrong: list[Wrong]) -> Found:
     )
 
 
-def counted(observation: Observation, kind: str, *, blamed_elsewhere: bool = False) -> Iterator[Outcome]:
+def clear_counted_effects(
+    observation: Observation, kind: str, *, blamed_elsewhere: bool = False
+) -> Iterator[Outcome]:
     """Clears each effect that was counted in enough passes, and has no wrong marks of that kind."""
-    if why := unread(observation):
+    if why := why_effects_unread(observation):
         yield NotMeasured(why, remedy_for_unread(observation), is_inconclusive=True)
         return
     wrong = [] if blamed_elsewhere else [*during_fault(observation, kind), *without_fault(observation, kind)]

@@ -28,22 +28,22 @@ DO_WITHOUT = "Check that the writes of {} wait for any of the other nodes, and n
 ADD_NODE = "Add a third node to {}, so that a majority remains when one node fails."
 
 
-def check(observation: Observation) -> Outcome | None:
+def check_failover(observation: Observation) -> Outcome | None:
     cluster, store = observation.result.cluster, observation.plan.store
     if cluster is None:
-        return _unknown("The run did not record the roles of the nodes")
+        return _inconclusive_gap("The run did not record the roles of the nodes")
     if not (observation.has(Trait.HITS_LEADER) and store and store.has_leader):
-        return _of_other_node(observation, cluster)
+        return _check_other_node_down(observation, cluster)
     if observation.has(Trait.REPEATS_FAILOVER):
-        return _of_two_leaders(observation, cluster)
+        return _check_two_crashes(observation, cluster)
     takeover = next(iter(cluster.takeovers), None)
     if observation.has(Trait.HITS_COORDINATOR):
-        return _of_host(observation, cluster, takeover)
-    return _of_leader(observation, cluster, takeover)
+        return _check_host_down(observation, cluster, takeover)
+    return _check_takeover(observation, cluster, takeover)
 
 
 def check_quick_restart(observation: Observation) -> Outcome | None:
-    """A leader that its supervisor kept waiting has tested a failover instead of a quick restart."""
+    """Returns a gap if the supervisor delayed the leader's restart, so that the run tested a failover instead."""
     fault = observation.fault
     if fault.started_by_rollback or (down := (fault.ended_at or 0.0) - fault.injected_at) < BACK_OFF:
         return None
@@ -54,15 +54,15 @@ def check_quick_restart(observation: Observation) -> Outcome | None:
     )
 
 
-def _of_host(observation: Observation, cluster: Cluster, takeover: Takeover | None) -> Outcome | None:
-    """A busy host is no excuse if too few members of the coordinator were left."""
+def _check_host_down(observation: Observation, cluster: Cluster, takeover: Takeover | None) -> Outcome | None:
+    """Judges the loss of the leader's host. A busy machine is no excuse if too few coordinator members remained."""
     ends = (fault.healing_at for fault in observation.result.faults if fault.healing_at)
     down = min(ends, default=observation.end) - observation.fault.injected_at  # seconds without both
     is_missing = takeover and (takeover.after is None or takeover.after >= down)
     if is_missing and down < (cluster.failover_timeout or 0.0):
-        return _unknown("The host was back too soon for a failover")
-    if is_missing and (shortage := coordinators.lost_with_host(observation)):
-        sentence = f"{_no_takeover(down, observation.circumstance)}. That left {shortage.cause}"
+        return _inconclusive_gap("The host was back too soon for a failover")
+    if is_missing and (shortage := coordinators.shortage_after_host_loss(observation)):
+        sentence = f"{_describe_no_takeover(down, observation.circumstance)}. That left {shortage.cause}"
         return Found(
             observation.dependency,
             sentence,
@@ -71,27 +71,27 @@ def _of_host(observation: Observation, cluster: Cluster, takeover: Takeover | No
             harm=NO_FAILOVER,
             suffix=coordinators.HOST_DOWN,
         )
-    outcome = _of_leader(observation, cluster, takeover)
-    return coordinators.of_other_hosts(observation) if isinstance(outcome, Clear) else outcome
+    outcome = _check_takeover(observation, cluster, takeover)
+    return coordinators.check_other_hosts(observation) if isinstance(outcome, Clear) else outcome
 
 
-def _no_takeover(waited: float, when: str) -> str:
+def _describe_no_takeover(waited: float, when: str) -> str:
     return f"No other node took the writes within {text.seconds(waited)} {when}"
 
 
-def _of_two_leaders(observation: Observation, cluster: Cluster) -> Outcome | None:
-    """A first failover that does not come is the same finding as after a single crash."""
+def _check_two_crashes(observation: Observation, cluster: Cluster) -> Outcome | None:
+    """Judges two leader crashes in turn. A missing first failover is the same finding as after one crash."""
     takeovers = {takeover.fault: takeover for takeover in cluster.takeovers}
     crash, *later = observation.result.faults
     first = takeovers.get(crash.id)
     if not (first and first.took_writes):
         when = f"when the leader of {observation.dependency} crashed for the first time"
-        return _of_leader(replace(observation, fault=crash), cluster, first, when)
+        return _check_takeover(replace(observation, fault=crash), cluster, first, when)
     if not (later and (second := takeovers.get(later[0].id))):
         has_own_finding = measured.why_not_recovered(observation.result)
-        return None if has_own_finding else _unknown("The second crash did not hit the leader")
+        return None if has_own_finding else _inconclusive_gap("The second crash did not hit the leader")
     when = f"when the next leader of {observation.dependency} crashed too"
-    outcome = _of_leader(replace(observation, fault=later[0]), cluster, second, when)
+    outcome = _check_takeover(replace(observation, fault=later[0]), cluster, second, when)
     if not isinstance(outcome, Found):
         return outcome
     store = advice.Store(observation.result, paths.service(observation.plan, observation.dependency).kind)
@@ -99,7 +99,7 @@ def _of_two_leaders(observation: Observation, cluster: Cluster) -> Outcome | Non
     return replace(outcome, text=sentence, fix=store.advice("second-failover").as_fix, suffix=SECOND)
 
 
-def _of_leader(
+def _check_takeover(
     observation: Observation, cluster: Cluster, takeover: Takeover | None, when: str = ""
 ) -> Outcome | None:
     name, when = observation.dependency, when or observation.circumstance
@@ -107,9 +107,9 @@ def _of_leader(
     is_in_doubt = judgement and judgement.verdict is Verdict.UNKNOWN
     if takeover and takeover.took_writes and not is_in_doubt:
         return Clear()
-    if takeover and takeover.to and measured.lost(observation.result):
+    if takeover and takeover.to and measured.count_lost_writes(observation.result):
         return None  # the clients stayed with the old leader, and the loss of their writes is the finding
-    sentence = _no_takeover(observation.duration, when)
+    sentence = _describe_no_takeover(observation.duration, when)
     if takeover and takeover.is_late:
         sentence += f". {takeover.to} became the leader only after the fault"
     if takeover and cluster.failover_timeout == 0:
@@ -119,11 +119,11 @@ def _of_leader(
     if observation.fault.started_by_rollback is False:
         reason = "Failover: a supervisor restarted the leader before another node took over"
         return NotMeasured(reason, "Use a driver that can keep the node down.", is_inconclusive=True)
-    return _unknown(judgement.headline if judgement else "The fault did not hit the leader")
+    return _inconclusive_gap(judgement.headline if judgement else "The fault did not hit the leader")
 
 
-def _of_other_node(observation: Observation, cluster: Cluster) -> Outcome:
-    name, pause = observation.dependency, measured.pause(observation.result)
+def _check_other_node_down(observation: Observation, cluster: Cluster) -> Outcome:
+    name, pause = observation.dependency, measured.longest_write_pause(observation.result)
     # A node that comes back may stall the others for a moment. That pause begins after the fault's own.
     if pause is None or (pause.resumed and pause.after_rollback is None):
         return Clear()
@@ -133,9 +133,9 @@ def _of_other_node(observation: Observation, cluster: Cluster) -> Outcome:
     if 2 * stalled < observation.duration:
         return Clear()
     if pause.in_doubt:
-        return _unknown(f"Can't tell whether writes continued: {observation.result.doubt}")
+        return _inconclusive_gap(f"Can't tell whether writes continued: {observation.result.doubt}")
     if (cluster.failover_timeout or 0.0) > observation.duration:
-        return _unknown(
+        return _inconclusive_gap(
             f"The node was back after {text.seconds(observation.duration)}, too soon for a failover"
         )
     sentence = (
@@ -147,13 +147,13 @@ def _of_other_node(observation: Observation, cluster: Cluster) -> Outcome:
 
 
 def store_took_writes(observation: Observation) -> bool:
-    """Whether the observer that writes to the nodes directly could do so before the fault was rolled back."""
+    """Returns whether the observer that writes to the nodes directly could do so before the rollback."""
     clients = observation.result.application_clients
     return bool(clients and clients.direct and resumed_at(clients.direct) < observation.end)
 
 
 def stalled_leader_stayed(observation: Observation) -> bool:
-    """Whether the leader kept its role for as long as its disk stalled.
+    """Returns whether the leader kept its role for as long as its disk stalled.
 
     The observer's writes then prove nothing, since such a leader may block only the connections that touch its disk.
     MongoDB logs each new connection and each slow write, and those wait if the log is on that disk.
@@ -172,5 +172,5 @@ def resumed_at(connections: Connections) -> float:
     return pause.start + pause.duration if pause.resumed else math.inf
 
 
-def _unknown(reason: str) -> NotMeasured:
+def _inconclusive_gap(reason: str) -> NotMeasured:
     return NotMeasured(reason.rstrip("."), "Open the run to see why, and assess again.", is_inconclusive=True)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from engine import kinds
 from engine.assessment import paths, questions, quotes
 from engine.assessment.advice import Store, diagnosis, has_failed_over
-from engine.assessment.diagnosis.stopped_effects import final_exits, stopped_by
+from engine.assessment.diagnosis.stopped_effects import fault_that_stopped, final_exits
 from engine.assessment.finding_evidence import logged_errors
 from engine.assessment.questions import Trait
 from engine.assessment.rules import Found, History, Outcome
@@ -44,14 +44,14 @@ class Loss(NamedTuple):
 
     @property
     def text(self) -> str:
-        """`3 of 60 orders were never mailed`."""
+        """Returns words such as `3 of 60 orders were never mailed`."""
         worst = self.wrong[0]
         is_open = self.cause is not Cause.FORGOTTEN and worst.effect.stalled
         return (worst.words.stalled if is_open else worst.words.lost)(worst.number, worst.total)
 
 
-def of(observation: Observation, history: History) -> dict[Cause, Loss]:
-    """Each effect has its own cause: one fault can stop a worker, and make a store forget."""
+def losses_by_cause(observation: Observation, history: History) -> dict[Cause, Loss]:
+    """Groups the fault's losses by cause, since one fault can both stop a worker and make a store forget."""
     losses: dict[Cause, Loss] = {}
     for wrong in effect_rules.caused_by_fault(observation, LOST, history):
         cause, service = _blame(observation, wrong)
@@ -59,10 +59,10 @@ def of(observation: Observation, history: History) -> dict[Cause, Loss]:
     return losses
 
 
-def cleared(observation: Observation, losses: dict[Cause, Loss]) -> Iterator[Outcome]:
-    """For a rule that has no cause among the losses. Jobs that were never taken show nothing about it."""
+def clear_unblamed(observation: Observation, losses: dict[Cause, Loss]) -> Iterator[Outcome]:
+    """Clears the effects for a rule that caused none of the losses. Jobs that were never taken clear nothing."""
     is_explained = bool(losses) and losses.keys() <= {Cause.FORGOTTEN, Cause.DROPPED}
-    return effect_rules.counted(observation, LOST, blamed_elsewhere=is_explained)
+    return effect_rules.clear_counted_effects(observation, LOST, blamed_elsewhere=is_explained)
 
 
 def compare_with_objectives(observation: Observation, found: Found) -> Found:
@@ -80,21 +80,22 @@ def compare_with_objectives(observation: Observation, found: Found) -> Found:
 
 
 def may_forget(observation: Observation) -> bool:
-    """Whether the fault ended a node, or made another one take the place of a frozen leader."""
+    """Returns whether a store may have lost writes: a node ended, or another one replaced a frozen leader."""
     is_replaced = observation.has(Trait.HITS_LEADER) and has_failed_over(observation.result)
     return is_replaced or observation.has(Trait.ENDS_NODE)
 
 
 def _blame(observation: Observation, wrong: Wrong) -> tuple[Cause, str]:
+    """Returns the cause of one effect's loss, and the service that is to blame."""
     failed = paths.service(observation.plan, observation.dependency)
-    if observation.has(Trait.FILLS_DISK) and not stopped_by(wrong.effect, observation.result):
+    if observation.has(Trait.FILLS_DISK) and not fault_that_stopped(wrong.effect, observation.result):
         return Cause.FORGOTTEN, failed.name
     is_store = not failed.depends_on and not failed.optional and failed.kind != WORKER
     is_store |= observation.has(Trait.HITS_LEADER)  # it may depend on a coordinator, such as etcd
     caller = observation.caller(wrong.journey) if is_store else observation.step.service
     workers = [name for name in observation.step.callers if paths.in_background(observation.plan, name)]
     is_worker = observation.on_nodes and paths.in_background(observation.plan, failed.name) and not is_store
-    stop = stopped_by(wrong.effect, observation.result)
+    stop = fault_that_stopped(wrong.effect, observation.result)
     if stop and observation.step.question(stop.id) == observation.question:
         if observation.has(Trait.INTERRUPTS_JOBS):
             return Cause.WAITING, observation.step.service
@@ -115,7 +116,9 @@ def _blame(observation: Observation, wrong: Wrong) -> tuple[Cause, str]:
 
 
 def _blame_at_store(observation: Observation, wrong: Wrong, workers: list[str]) -> tuple[Cause, str]:
-    """For a fault on the nodes of a store. The store is blamed only for writes that it is known to have had."""
+    """Returns the cause and the service for a loss under a fault on a store's nodes. The store is blamed only for writes
+    that it is known to have had.
+    """
     store, has_ended = observation.dependency, may_forget(observation)
     if has_ended and wrong.effect.vanished and wrong.effect.store in ("", store):
         return Cause.FORGOTTEN, store
@@ -141,12 +144,12 @@ def _blame_at_store(observation: Observation, wrong: Wrong, workers: list[str]) 
 
 
 def _has_failed_jobs(observation: Observation, wrong: Wrong, worker: str) -> bool:
-    """Whether the worker's errors match the loss: one names a lost test ID, or its writes to the store failed.
+    """Returns whether the worker's errors match the loss: one names a lost test ID, or its writes failed.
 
     Errors alone are not enough, because any worker logs some while its queue is down.
     """
     subject = quotes.Subject.of(observation.plan, worker, observation.dependency)
-    errors = quotes.quotable(logged_errors.logs(observation, worker), subject)
+    errors = quotes.keep_quotable(logged_errors.new_logs(observation, worker), subject)
     if any(mark.mark in error.row["text"] for error in errors for mark in wrong.marks):
         return True
     is_only_writer = observation.chain(wrong.journey) is None
@@ -157,16 +160,16 @@ def _has_failed_jobs(observation: Observation, wrong: Wrong, worker: str) -> boo
 
 
 def _was_acknowledged(observation: Observation, wrong: Wrong, workers: list[str]) -> bool:
-    """Whether the answer to the user stands for the store's answer. It doesn't if the write may follow later."""
+    """Returns whether the user's answer implies the store's. It doesn't if the write may follow later."""
     is_destination = wrong.effect.store == observation.dependency
     may_follow = is_destination and bool(workers or wrong.effect.usual_delay)
     return _is_volatile(observation) and not may_follow
 
 
 def _is_volatile(observation: Observation) -> bool:
-    """Whether the end of a node can cost acknowledged writes. A sender decides whether a broker stores its message."""
+    """Returns whether a node's end can cost acknowledged writes. At a broker, the sender decides on that."""
     service = paths.service(observation.plan, observation.dependency)
-    kind, store = kinds.of(service.kind), Store(observation.result, service.kind, service.name)
+    kind, store = kinds.facts_of(service.kind), Store(observation.result, service.kind, service.name)
     settings = (setting for each in kind.safeguards if "crash" in each.against for setting in each.settings)
     are_safe = [setting.accepts(row.value) for setting in settings for row in store.values(setting.name)]
     is_durable = all(are_safe) if are_safe else kind.durable
@@ -178,7 +181,7 @@ def _is_cluster(observation: Observation) -> bool:
 
 
 def _may_have_been_queued(observation: Observation, wrong: Wrong) -> bool:
-    """Whether the journey writes to a store that keeps data in memory, and lost only its last jobs before the kill."""
+    """Returns whether the journey writes to a store in memory, and lost only its last jobs before the kill."""
     is_volatile = _is_volatile(observation) and not _is_cluster(observation)
     since = observation.fault.injected_at - _last_moment(observation, wrong, is_queue=True)
     # A kill takes a moment. If passes fail without the store, it has taken each one that succeeded.
@@ -187,17 +190,19 @@ def _may_have_been_queued(observation: Observation, wrong: Wrong) -> bool:
     return is_volatile and is_last and observation.chain(wrong.journey) is not None
 
 
-def _pause(observation: Observation, wrong: Wrong) -> float:
+def _seconds_between_passes(observation: Observation, wrong: Wrong) -> float:
     return observation.last_pass / max(wrong.journey.whole.passes, 1)
 
 
 def _last_moment(observation: Observation, wrong: Wrong, *, is_queue: bool) -> float:
     """Returns the seconds before a kill in which the latest writes began."""
-    return (wrong.journey.whole.usual_p50 or 0.0) + (GAP + is_queue) * _pause(observation, wrong)
+    return (wrong.journey.whole.usual_p50 or 0.0) + (GAP + is_queue) * _seconds_between_passes(
+        observation, wrong
+    )
 
 
 def _fits_forgetting(observation: Observation, wrong: Wrong, *, is_queue: bool) -> bool:
-    """Whether the times of the losses fit a store that forgot them.
+    """Returns whether the times of the losses fit a store that forgot them.
 
     A store forgets its latest writes first, and none that it takes after its restart. Other losses were on their way
     to it or from it. The last job of a queue may have been on its way to a worker.
@@ -211,14 +216,14 @@ def _fits_forgetting(observation: Observation, wrong: Wrong, *, is_queue: bool) 
     times = [
         mark.at for mark in wrong.effect.marks if mark.kind == LOST and observation.step.question(mark.fault)
     ]
-    pause = _pause(observation, wrong)
+    pause = _seconds_between_passes(observation, wrong)
 
     def lost_latest(fault: Fault) -> bool:
         since = fault.injected_at - _last_moment(observation, wrong, is_queue=is_queue)
         return sum(since <= at < fault.injected_at for at in times) > is_queue
 
     def lost_next(fault: Fault) -> bool:
-        ends_node = Trait.ENDS_NODE in questions.named(observation.step.question(fault.id)).traits
+        ends_node = Trait.ENDS_NODE in questions.get_question(observation.step.question(fault.id)).traits
         return ends_node and any(0 <= at - fault.injected_at < GAP * pause for at in times)
 
     last = observation.result.faults[-1]

@@ -19,11 +19,11 @@ NEEDS = "an assessment of a cluster itself, whose network can fail"
 
 
 def cluster_of(observation: Observation) -> Cluster | None:
-    """Returns None unless the run was about such a failure."""
+    """Returns the cluster's measurements if the fault was a network failure that spared the leader."""
     return observation.result.cluster if observation.has(Trait.SPARES_LEADER) else None
 
 
-def follower(observation: Observation, cluster: Cluster) -> str:
+def parted_follower(observation: Observation, cluster: Cluster) -> str:
     """Returns the node that the fault has parted from the leader, or "" if it has parted none."""
     others = (node for node in observation.fault.nodes if node != cluster.leader)
     return next(others, "") if cluster.leader else ""
@@ -36,7 +36,9 @@ def first_dissent(observation: Observation, cluster: Cluster, *nodes: str | None
 
 
 def has_needless_election(observation: Observation, cluster: Cluster) -> bool:
-    """One election may get around a bad link while it lasts. A follower that is cut off calls for none."""
+    """Returns whether an election was needless. One may get around a bad link while that lasts, but a follower that is
+    cut off calls for none.
+    """
     if not (cluster.elections and cluster.leader):
         return False
     if cluster.elections > 1 or observation.has(Trait.ISOLATES):
@@ -45,17 +47,17 @@ def has_needless_election(observation: Observation, cluster: Cluster) -> bool:
 
 
 def is_deposed_on_return(observation: Observation, cluster: Cluster) -> bool:
-    """Whether the former leader had its role when the follower could reach it again, and lost it then."""
+    """Returns whether the leader kept its role until the follower could reach it again, and lost it then."""
     views = observation.result.leadership
-    if not follower(observation, cluster) or cluster.leader not in leaders(views, observation.end):
+    if not parted_follower(observation, cluster) or cluster.leader not in leaders(views, observation.end):
         return False
     own = [view for view in views if view.node == cluster.leader and view.reachable]
     term = [view.term for view in own if view.at <= observation.end][-1]
     return any((v.sees, v.term) != (cluster.leader, term) for v in own if v.at > observation.end)
 
 
-def risk(observation: Observation, cluster: Cluster, sentence: str, usual_fix: str = "") -> Found:
-    """`usual_fix` applies if the type of store has no advice of its own."""
+def build_risk(observation: Observation, cluster: Cluster, sentence: str, usual_fix: str = "") -> Found:
+    """Returns the risk with the store's advice, or with `usual_fix` if its type has no advice of its own."""
     name = observation.dependency
     finding = next((each for each in FINDINGS if each == observation.question), FINDINGS[0])
     advice = _advice.Store(observation.result, paths.service(observation.plan, name).kind).advice(finding)
@@ -65,8 +67,8 @@ def risk(observation: Observation, cluster: Cluster, sentence: str, usual_fix: s
     return Found(name, sentence, fix=fix, is_risk=True, suffix=f":{finding}")
 
 
-def cleared(observation: Observation) -> Outcome:
-    """A limit on the length of faults may have ended this one before any node missed its leader."""
+def clear_if_long_enough(observation: Observation) -> Outcome:
+    """Returns Clear, or a gap if a limit ended the fault before any node could miss its leader."""
     needed = Until.read(observation.step.document["faults"][0]["until"]).seconds
     if (observation.step.max_duration or needed) >= needed:
         return Clear()
@@ -74,7 +76,7 @@ def cleared(observation: Observation) -> Outcome:
     return NotMeasured(reason, "Allow longer faults.", is_inconclusive=True)
 
 
-def in_doubt(seen: str) -> NotMeasured:
-    """A node that gets no processor time misses its heartbeats too."""
+def gap_for_overload(seen: str) -> NotMeasured:
+    """Returns the gap for an overloaded host, on which a node without processor time misses heartbeats too."""
     reason = f"Can't tell whether the failure caused {seen}: this host was overloaded"
     return NotMeasured(reason, "Assess again on a less busy host.", is_inconclusive=True)

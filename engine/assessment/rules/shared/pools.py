@@ -3,7 +3,7 @@
 import re
 
 from engine.assessment.questions import Trait
-from engine.assessment.rules.shared.outages import unrecovered
+from engine.assessment.rules.shared.outages import unrecovered_journeys
 from engine.assessment.signs.observations import Observation
 
 # A finding quotes the match, so no pattern may match free text of the application.
@@ -34,8 +34,8 @@ def says_exhausted(text: str) -> bool:
     return bool(_EXHAUSTED.search(text))
 
 
-def exhaustion(observation: Observation, service: str) -> str:
-    """Returns the pool's words, from the late logs of a service that stayed broken or from its answers; or ""."""
+def quote_exhausted_pool(observation: Observation, service: str) -> str:
+    """Returns the error of an exhausted pool from the service's late logs or its answers, or ""."""
     late = (observation.end + observation.last_pass) / 2
     logs = [
         row
@@ -45,5 +45,9 @@ def exhaustion(observation: Observation, service: str) -> str:
     texts = [row.get("text", "") for row in logs]
     # Just after a hang, a sound pool is full too. A later error tells more than the first answer then.
     if not (observation.has(Trait.WAITS) and any(row.get("level") == "error" for row in logs)):
-        texts += [failure.text for j in unrecovered(observation) if (failure := j.under.first_failure_after)]
+        texts += [
+            failure.text
+            for j in unrecovered_journeys(observation)
+            if (failure := j.under.first_failure_after)
+        ]
     return next((found[0] for found in map(_EXHAUSTED.search, texts) if found), "")

@@ -10,33 +10,35 @@ LEADER, FOLLOWER = "leader", "follower"
 ANY_NODE, ANY_FOLLOWER = "one", "one-follower"  # selections that leave the node to chance
 
 
-def of(result: Result, fault: Fault, selection: Sequence[str], kind: str) -> tuple[str, ...]:
+def roles_hit(result: Result, fault: Fault, selection: Sequence[str], kind: str) -> tuple[str, ...]:
     """Returns the roles of the fault's nodes, first those by which `selection` chose them."""
-    duties = kinds.of(kind).duties
+    duties = kinds.facts_of(kind).duties
     chosen = [word for word in selection if word == LEADER or word.partition(":")[0] in duties]
     followers = [FOLLOWER for word in selection if is_by_chance(word) and word != ANY_NODE]
-    return tuple(dict.fromkeys([*chosen, *_duties(result, fault), *_by_views(result, fault), *followers]))
+    return tuple(
+        dict.fromkeys([*chosen, *_duties(result, fault), *_roles_by_views(result, fault), *followers])
+    )
 
 
 def _duties(result: Result, fault: Fault) -> list[str]:
-    """Those of the fault's nodes before the first fault, the most special first."""
+    """Returns the duties that the fault's nodes had before the first fault, the most special first."""
     return [each.word for each in result.duties if each.service == fault.service and each.node in fault.nodes]
 
 
-def _by_views(result: Result, fault: Fault) -> list[str]:
-    """A result has the views of the target's nodes only."""
+def _roles_by_views(result: Result, fault: Fault) -> list[str]:
+    """Returns leader or follower for each of the fault's nodes. Only the target's nodes have recorded views."""
     views = {view.node: view.sees for view in result.leadership if view.at < fault.injected_at}
     if fault.service or not (leaders := {node for node, seen in views.items() if seen == node}):
         return []
     return [LEADER if node in leaders else FOLLOWER for node in fault.nodes]
 
 
-def needed(roles: Sequence[str], fault: Fault, node_count: int) -> str:
+def role_to_repeat(roles: Sequence[str], fault: Fault, node_count: int) -> str:
     """Returns the role that a later fault must hit, or "" unless this fault hit one of several nodes."""
     return roles[0] if roles and len(fault.nodes) == 1 < node_count else ""
 
 
-def aimed(selection: Sequence[str], role: str, node: str = "") -> list[str]:
+def aim_at_role(selection: Sequence[str], role: str, node: str = "") -> list[str]:
     """Returns the selection that hits the role now, if chance or the name `node` had chosen its node."""
     if role == FOLLOWER:
         return [ANY_FOLLOWER] if list(selection) == [ANY_NODE] else list(selection)
@@ -45,13 +47,13 @@ def aimed(selection: Sequence[str], role: str, node: str = "") -> list[str]:
 
 
 def is_by_chance(word: str) -> bool:
-    """Whether the word selects one node, which may have any duty."""
+    """Returns whether the selector picks one node, which may have any duty."""
     return word in (ANY_NODE, ANY_FOLLOWER) or word.startswith(OF_KIND)
 
 
-def in_words(role: str, kind: str) -> str:
+def describe_role(role: str, kind: str) -> str:
     """Returns words such as `the leader`, or `the coordinator of group billing`."""
     word, _, subject = role.partition(":")
-    if (duty := kinds.of(kind).duties.get(word)) and (subject or duty.usual):
+    if (duty := kinds.facts_of(kind).duties.get(word)) and (subject or duty.usual):
         return duty.title.format(subject) if subject else duty.usual
     return "a follower" if role == FOLLOWER else f"the {role}"

@@ -50,39 +50,43 @@ SEVERAL = 3  # writes, from which on they were not merely in progress
 MANY = 20  # the same for the operations of a workload, which has several clients
 
 
-def named(name: str) -> Situation:
-    """No run meets a situation of a later version, so only repeats close its findings."""
+def get_situation(name: str) -> Situation:
+    """Returns the situation with this name. No run meets one of a later version, so only repeats close that."""
     return SITUATIONS.get(name, Situation("the same situation", 1))
 
 
-def of(finding: Finding) -> str:
-    """Returns "" if the finding does not depend on timing. Earlier releases did not store that."""
+def situation_needed(finding: Finding) -> str:
+    """Returns the situation that the finding depends on, or "". It is inferred for those of earlier releases."""
     if finding.situation is not None:
         return finding.situation
-    traits = questions.named(finding.question).traits
+    traits = questions.get_question(finding.question).traits
     return WRITE if _is_of_data(finding) and Trait.ENDS_NODE in traits and not traits & ARRANGED else ""
 
 
-def behind(finding: Finding, observation: Observation) -> str:
+def infer_situation(finding: Finding, observation: Observation) -> str:
     """Returns the situation in which this fault has shown the finding."""
     if observation.step.writes_data:
-        return _of_store(finding, observation)
+        return _infer_for_store(finding, observation)
     if not _is_of_data(finding) or observation.traits & ARRANGED:
         return ""
-    if not observation.result.open_work and _is_steady(finding, observation):
+    if not observation.result.open_work and _is_independent_of_timing(finding, observation):
         return ""
     if observation.has(Trait.HITS_LEADER) and finding.service == observation.dependency:
         return BUSY_FAILOVER
     return JOB if _may_be_of_worker(finding, observation) else WRITE
 
 
-def _of_store(finding: Finding, observation: Observation) -> str:
-    """A few lost writes or wrong reads were those in progress at the right moment."""
+def _infer_for_store(finding: Finding, observation: Observation) -> str:
+    """Returns the situation behind a few lost writes or wrong reads, which were in progress at the fault."""
     result = observation.result
-    if rules.named(finding.kind).category != rules.DATA or result.locks:  # a lock is always in use
+    if rules.get_rule(finding.kind).category != rules.DATA or result.locks:  # a lock is always in use
         return ""
     is_loss = finding.is_about(rules.About.LOSSES)
-    if ((measured.lost(result) or 0) if is_loss else len(measured.reads(result).anomalies)) >= MANY:
+    if (
+        (measured.count_lost_writes(result) or 0)
+        if is_loss
+        else len(measured.classify_reads(result).anomalies)
+    ) >= MANY:
         return ""
     is_of_failover = (
         is_loss and observation.has(Trait.NEEDS_FAILOVER) and has_failed_over(result, observation.fault)
@@ -91,7 +95,7 @@ def _of_store(finding: Finding, observation: Observation) -> str:
 
 
 def _may_be_of_worker(finding: Finding, observation: Observation) -> bool:
-    """Unless a store is known to have lost the data, any worker that met the fault may have."""
+    """Returns whether a worker that met the fault may have lost the data, and no store is known to have."""
     if finding.is_about(rules.About.STORE):
         return False
     callers = observation.step.callers if finding.is_about(rules.About.LOSSES) else ()
@@ -103,11 +107,11 @@ def _may_be_of_worker(finding: Finding, observation: Observation) -> bool:
 
 
 def _is_of_data(finding: Finding) -> bool:
-    return bool(finding.effect) and not finding.call and rules.named(finding.kind).category == rules.DATA
+    return bool(finding.effect) and not finding.call and rules.get_rule(finding.kind).category == rules.DATA
 
 
-def _is_steady(finding: Finding, observation: Observation) -> bool:
-    """Whether the fault also spoiled writes that were complete before it, or that began while it was active.
+def _is_independent_of_timing(finding: Finding, observation: Observation) -> bool:
+    """Returns whether the fault also spoiled writes that were complete before it, or began while it was active.
 
     Jobs that waited for a stopped worker don't count: the next pulse may have met them.
     """
@@ -127,7 +131,7 @@ def _is_steady(finding: Finding, observation: Observation) -> bool:
     return sum(start < mark.at < observation.end for effect in effects for mark in effect.marks) >= SEVERAL
 
 
-def met(result: Result, faults: Sequence[Fault], journey: str, effect: str) -> tuple[str, ...]:
+def situations_met(result: Result, faults: Sequence[Fault], journey: str, effect: str) -> tuple[str, ...]:
     """Returns each situation once for each fault that met it. An empty `journey` or `effect` stands for any."""
     return tuple(name for f in faults if not f.untested for name in _met_by(f, result, journey, effect))
 
@@ -152,7 +156,7 @@ def _met_by(fault: Fault, result: Result, journey: str, effect: str) -> list[str
 
 
 def _has_failed_requests(result: Result) -> bool:
-    """Also counts those that the figures on users leave out."""
+    """Returns whether any request failed, including those that the figures on users leave out."""
     under_faults = (each for journey in result.journeys for each in journey.faults)
     return bool(result.users and result.users.failed) or any(each.first_failure for each in under_faults)
 

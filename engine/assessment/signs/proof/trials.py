@@ -24,7 +24,7 @@ class Proof:
 
     @property
     def passes(self) -> list[Trial]:
-        """The runs since the finding last showed."""
+        """Returns the runs since the finding last showed, the latest first."""
         return list(takewhile(lambda trial: not trial.is_shown, reversed(self.trials)))
 
     @property
@@ -41,21 +41,24 @@ class Proof:
 
     @property
     def _is_recreated(self) -> bool:
-        """If the defect has hidden in this situation before, the passes must also rule out luck."""
-        if self._met < situations.named(self.situation).times:
+        """Returns whether the passes met the situation often enough, and rule out luck if the defect hid in it before."""
+        if self._met < situations.get_situation(self.situation).times:
             return False
         alike = [trial for trial in self._earlier if trial.is_shown or trial.met]
         has_hidden = not all(trial.is_shown for trial in alike)
-        return not has_hidden or luck(alike, sum(trial.met > 0 for trial in self.passes)) < MAX_LUCK
+        return not has_hidden or chance_of_luck(alike, sum(trial.met > 0 for trial in self.passes)) < MAX_LUCK
 
     @property
     def _is_beyond_luck(self) -> bool:
-        """A burst shows a defect more often, so it says nothing about the chance in a usual run."""
-        return luck([trial for trial in self._earlier if not trial.has_burst], len(self.passes)) < MAX_LUCK
+        """Returns whether so many runs passed that luck is unlikely. Runs with a burst don't set the usual chance."""
+        return (
+            chance_of_luck([trial for trial in self._earlier if not trial.has_burst], len(self.passes))
+            < MAX_LUCK
+        )
 
     @property
     def needed(self) -> int:
-        """The number of passes that prove the fix, if the further ones meet the situation as the latest did."""
+        """Returns the number of passes that prove the fix, if further ones meet the situation as the latest did."""
         latest = self.passes[0] if self.passes else Trial("", met=int(self.situation != situations.CHANCE))
 
         def is_enough(more: int) -> bool:
@@ -64,7 +67,7 @@ class Proof:
         return len(self.passes) + bisect_left(range(MAX_NEEDED), True, key=is_enough)
 
     def needs_run(self, made: int) -> bool:
-        """Whether a verification goes on after it has `made` this many runs."""
+        """Returns whether a verification goes on after it has `made` this many runs."""
         return bool(self.passes) and not self.is_fixed and made < MAX_RUNS
 
     @property
@@ -73,8 +76,8 @@ class Proof:
 
     @property
     def reason(self) -> str:
-        """Why the passes prove the fix, or why they don't."""
-        situation = situations.named(self.situation)
+        """Says why the passes prove the fix, or why they don't."""
+        situation = situations.get_situation(self.situation)
         times = "once" if self._met == 1 else f"{self._met:,} times"
         met = situation.success or f"The fault met {situation.words} {times}"
         if self._is_recreated:
@@ -86,7 +89,7 @@ class Proof:
         return f"That may be luck, because {situation.clause}."
 
 
-def luck(earlier: Sequence[Trial], passes: int) -> float:
+def chance_of_luck(earlier: Sequence[Trial], passes: int) -> float:
     """Returns the chance that unchanged code has all its failures before these passes: Fisher's exact test."""
     runs, failures = 1 + len(earlier), 1 + sum(trial.is_shown for trial in earlier)
     return math.comb(runs, failures) / math.comb(runs + passes, failures)

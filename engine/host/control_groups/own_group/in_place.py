@@ -13,7 +13,8 @@ from engine.target.capabilities import Captured
 
 
 def capture(groups: Captured, family: set[int], *, is_main: bool) -> Captured:
-    """The limits, as `group_limits` takes them; empty where the group has other processes, or is none of v2.
+    """Returns the limit files of the process's own group of v2, as `group_limits` takes them. The result is empty in v1,
+    or if the group has other processes.
 
     The main process of a unit stands for the whole unit.
     """
@@ -33,10 +34,10 @@ def capture(groups: Captured, family: set[int], *, is_main: bool) -> Captured:
 
 
 def lower(groups: Captured, limits: Captured, pids: set[int], cpu: float | None, memory: int | None) -> None:
-    """Raises Refused."""
+    """Lowers the CPU and memory limits of the processes' own group. Raises Refused."""
     if memory is not None and memory - memory_held_by(pids) < cgroups.MIN_MEMORY:
         raise Refused("The node already uses more memory than the limit.", "Raise the limit.")
-    group_limits.refuse_more(*group_limits.read(limits), cpu, memory)
+    group_limits.refuse_ineffective_limit(*group_limits.read(limits), cpu, memory)
     for controller, amount in (("cpu", cpu), ("memory", memory)):
         if amount is not None:
             cgroups.enable_controller(controller, groups["off"].get(controller, []))
@@ -44,7 +45,7 @@ def lower(groups: Captured, limits: Captured, pids: set[int], cpu: float | None,
 
 
 def restore(groups: Captured, limits: Captured) -> None:
-    """Idempotent."""
+    """Restores the group's limits, and disables the controllers that the fault enabled. Idempotent."""
     group_limits.restore(limits)
     for controller, off in groups["off"].items():
         cgroups.disable_controller(controller, off)

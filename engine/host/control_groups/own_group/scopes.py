@@ -25,9 +25,11 @@ class Scope(TypedDict):
     limits: list[str]  # as in a unit file
 
 
-def of(pid: int) -> Scope | None:
-    """The scope of the process, if that has limits. Those of logins and containers are left to their managers."""
-    path = _path(pid)
+def scope_with_limits(pid: int) -> Scope | None:
+    """Returns the systemd scope of the process if it has limits. Scopes of logins and containers are left to their
+    managers.
+    """
+    path = _cgroup_path(pid)
     parent, name = path.parent.name, path.name
     if not name.endswith(".scope") or name.startswith("session-"):
         return None
@@ -40,7 +42,7 @@ def of(pid: int) -> Scope | None:
     )
     settings = ""
     with contextlib.suppress(OSError):
-        for file in (_file(scope), *sorted(_file(scope).parent.glob(f"{name}.d/*.conf"))):
+        for file in (_unit_file(scope), *sorted(_unit_file(scope).parent.glob(f"{name}.d/*.conf"))):
             settings += file.read_text()
     scope["limits"] = _LIMIT.findall(settings)
     return scope if scope["limits"] and "\nDelegate=yes" not in settings else None
@@ -48,54 +50,54 @@ def of(pid: int) -> Scope | None:
 
 def is_lost(scope: Scope, pid: int) -> bool:
     """Whether the process runs without the limits of the scope."""
-    path = _path(pid)
-    return bool(path.name) and (path.name != scope["name"] or not _file(scope).exists())
+    path = _cgroup_path(pid)
+    return bool(path.name) and (path.name != scope["name"] or not _unit_file(scope).exists())
 
 
 def restore(scope: Scope, pid: int) -> None:
     """Creates the scope again around the process and its children, if it is lost. `is_lost` tells the outcome."""
     end = time.monotonic() + TIMEOUT
     while is_lost(scope, pid) and time.monotonic() < end:
-        _order(scope, "systemctl", "reset-failed", scope["name"])
-        if _create(scope, [process["pid"] for process in processes.tree(pid)]):
-            _order(scope, "systemctl", "set-property", "--runtime", scope["name"], *scope["limits"])
+        _call_systemd(scope, "systemctl", "reset-failed", scope["name"])
+        if _create_scope(scope, [process["pid"] for process in processes.tree(pid)]):
+            _call_systemd(scope, "systemctl", "set-property", "--runtime", scope["name"], *scope["limits"])
         # systemd moves the processes later, and may still be removing the old scope.
         time.sleep(RETRY_INTERVAL)
 
 
-def approach(group: str) -> None:
+def prepare_to_join(group: str) -> None:
     """Lets this process join a group of its user's systemd, such as that of a rootless container.
 
     From a login session only root may move there. So the user's systemd first takes the process into an empty scope.
     """
     uid, pid = os.geteuid(), os.getpid()
     manager = f"/user@{uid}.service/"
-    if not uid or manager not in group or manager in str(_path(pid)):
+    if not uid or manager not in group or manager in str(_cgroup_path(pid)):
         return
     end = time.monotonic() + TIMEOUT
-    if _create(Scope(name=f"chaosboard-{pid}.scope", slice="app.slice", uid=uid, limits=[]), [pid]):
-        while manager not in str(_path(pid)) and time.monotonic() < end:
+    if _create_scope(Scope(name=f"chaosboard-{pid}.scope", slice="app.slice", uid=uid, limits=[]), [pid]):
+        while manager not in str(_cgroup_path(pid)) and time.monotonic() < end:
             time.sleep(RETRY_INTERVAL)  # systemd answers before it has moved the process
 
 
-def _create(scope: Scope, pids: list[int]) -> bool:
+def _create_scope(scope: Scope, pids: list[int]) -> bool:
     properties = ["2", "PIDs", "au", str(len(pids)), *map(str, pids), "Slice", "s", scope["slice"]]
     call = ("StartTransientUnit", "ssa(sv)a(sa(sv))", scope["name"], "fail", *properties, "0")
-    return _order(scope, "busctl", "call", "--", *_MANAGER, *call)
+    return _call_systemd(scope, "busctl", "call", "--", *_MANAGER, *call)
 
 
-def _path(pid: int) -> Path:
-    groups = hierarchies.paths(hierarchies.read(Path(f"/proc/{pid}/cgroup")))
+def _cgroup_path(pid: int) -> Path:
+    groups = hierarchies.parse_group_paths(hierarchies.read(Path(f"/proc/{pid}/cgroup")))
     return Path(groups.get("name=systemd") or groups.get("", ""))
 
 
-def _file(scope: Scope) -> Path:
+def _unit_file(scope: Scope) -> Path:
     runtime = "/run" if scope["uid"] is None else f"/run/user/{scope['uid']}"
     return Path(runtime, "systemd/transient", scope["name"])
 
 
-def _order(scope: Scope, program: str, *arguments: str) -> bool:
-    """Whether the scope's systemd has accepted it."""
+def _call_systemd(scope: Scope, program: str, *arguments: str) -> bool:
+    """Runs systemctl or busctl against the scope's systemd, and returns whether that succeeded."""
     uid = scope["uid"]
     other = None if uid is None or uid == os.geteuid() else pwd.getpwuid(uid)
     try:

@@ -43,7 +43,10 @@ _FOLDER = re.compile(r"\.(.+)\.chaosboard-([\w-]+)")
 def why_not_here() -> str:
     if sys.platform != "linux":
         return "This fault needs Linux."
-    if not (kernel_attributes.holds(_CAP_SYS_ADMIN) and kernel_attributes.holds(_CAP_LINUX_IMMUTABLE)):
+    if not (
+        kernel_attributes.has_capability(_CAP_SYS_ADMIN)
+        and kernel_attributes.has_capability(_CAP_LINUX_IMMUTABLE)
+    ):
         return Reason(
             "This fault mounts a disk image, which needs root. Run chaosboard as root.", Cause.NEEDS_ROOT
         )
@@ -74,10 +77,10 @@ def refuse_unfit(paths: Sequence[Path], largest: float) -> None:
                     f"{path} is immutable.", "Roll back earlier faults with `chaosboard heal --all`."
                 )
         except OSError as error:
-            raise _unsupported(path, error) from None
+            raise _unsupported_file_system_error(path, error) from None
 
 
-def _unsupported(directory: Path, error: OSError) -> Refused:
+def _unsupported_file_system_error(directory: Path, error: OSError) -> Refused:
     return Refused(
         f"The file system of {directory} can't protect the original files: {error.strerror}.",
         "Keep the data on ext4, XFS or Btrfs.",
@@ -90,7 +93,7 @@ class DataDisk(Aside):
     def of_node(cls, node: str) -> list["DataDisk"]:
         """Returns the mounted disks that `prepare` has made for a node."""
         disks = []
-        for image in loops.attached().values():
+        for image in loops.backing_files().values():
             if named := _FOLDER.fullmatch(image.parent.name):
                 disk = cls(image.parent.with_name(named[1]), named[2])
                 with suppress(OSError, ValueError):  # it is being prepared or removed
@@ -157,13 +160,13 @@ class DataDisk(Aside):
             originals.protect(self.copy)
             originals.unprotect(self.copy)
         except OSError as error:
-            raise _unsupported(self.directory, error) from None
+            raise _unsupported_file_system_error(self.directory, error) from None
 
     def protect_original(self) -> None:
         originals.protect(self.directory)
 
     def move_in(self) -> None:
-        """The original must be protected. Everything in it is durable on the image afterwards."""
+        """Copies the directory durably onto a new image, and mounts that over it. The original must be protected first."""
         new = self.folder / "new"
         self._unmount()
         loops.create(new, 2 * directories.size_of(self.directory) + GROWTH)
@@ -226,9 +229,11 @@ class DataDisk(Aside):
         memory_disks.bind(self._data, self.directory)
 
     def failed(self, fault: str) -> Path:
+        """Returns where the image is kept if the node didn't start on it after this fault."""
         return self.folder / f"failed-{fault}"
 
     def saved(self, fault: str) -> Path:
+        """Returns where the node's files are saved if it didn't start on them after this fault."""
         return self.directory.with_name(f"{self.directory.name}.after-power-failure-{fault[:8]}")
 
     def give_up(self, fault: str) -> None:
@@ -238,7 +243,9 @@ class DataDisk(Aside):
         self.image.rename(self.failed(fault))
 
     def take_back(self, fault: str) -> None:
-        """Undoes `give_up`. The empty marker that remains tells that the older files did not help."""
+        """Returns to the image that `give_up` put aside. An empty marker remains, to tell that the older files didn't
+        help.
+        """
         self._unmount()
         self.failed(fault).rename(self.image)
         self.failed(fault).touch()
@@ -248,7 +255,7 @@ class DataDisk(Aside):
     # Back into the directory
 
     def detach(self) -> None:
-        """From now on, a node that starts finds the protected original."""
+        """Unmounts the image from the directory, so a node that starts now finds the protected original."""
         while self.directory in loops.places(self.folder):
             loops.unmount(self.directory)
 
@@ -261,6 +268,7 @@ class DataDisk(Aside):
             )
 
     def move_back(self) -> None:
+        """Replaces the original directory with the files on the image, and unmounts the image."""
         if self.has_data:
             self._mount()
             self.refuse_to_leave(users(self._data, place=self.directory))
@@ -281,7 +289,7 @@ class DataDisk(Aside):
         )
 
     def release(self) -> None:
-        """Leaves only ordinary files: the directory, and its original in `kept`."""
+        """Makes the original files writable again and deletes the image, so only ordinary files remain."""
         originals.unprotect(self.kept if self.is_moved_back else self.directory)
         self.image.unlink(missing_ok=True)
 

@@ -27,20 +27,24 @@ class FileEvent(NamedTuple):
 
 class FileEvents:
     def __init__(self, places: Sequence[Path]) -> None:
-        """Raises OSError if the kernel has no permission events."""
+        """Begins to watch the file systems at `places`. Raises OSError if the kernel has no permission events."""
         libc = ctypes.CDLL(None, use_errno=True)
         flags = _CLOEXEC | _CLASS_CONTENT | _UNLIMITED_QUEUE
-        self._group = _checked(libc.fanotify_init(flags, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC))
+        self._group = _raise_on_failure(libc.fanotify_init(flags, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC))
         mask = ctypes.c_uint64(_OPEN_PERM | _CLOSE_WRITE)
         try:
             for place in places:
-                _checked(libc.fanotify_mark(self._group, _ADD | _FILESYSTEM, mask, _AT_FDCWD, bytes(place)))
+                _raise_on_failure(
+                    libc.fanotify_mark(self._group, _ADD | _FILESYSTEM, mask, _AT_FDCWD, bytes(place))
+                )
         except OSError:
             self.close()
             raise
 
     def read(self, timeout: float) -> Iterator[FileEvent]:
-        """Raises OSError if a file system was shut down."""
+        """Yields the next events, and lets each waiting process open its file afterwards. Raises OSError if a file system
+        was shut down.
+        """
         if not select.select([self._group], [], [], timeout)[0]:
             return
         for mask, file, pid in _EVENT.iter_unpack(os.read(self._group, BATCH * _EVENT.size)):
@@ -55,7 +59,7 @@ class FileEvents:
         os.close(self._group)
 
 
-def _checked(result: int) -> int:
+def _raise_on_failure(result: int) -> int:
     if result < 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
     return result

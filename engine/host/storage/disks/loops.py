@@ -30,7 +30,7 @@ def run(program: str, *arguments: str | Path) -> None:
 
 
 def create(image: Path, size: int) -> None:
-    """The image is sparse, so it takes only the space that its files need."""
+    """Creates a sparse ext4 image of `size` bytes, which takes only the space that its files need."""
     image.unlink(missing_ok=True)
     with image.open("xb") as file:
         file.truncate(size)
@@ -38,11 +38,11 @@ def create(image: Path, size: int) -> None:
 
 
 def mount(image: Path, place: Path) -> None:
-    """The kernel frees the loop device by itself after the last unmount."""
+    """Mounts the image through a loop device, which the kernel frees after the last unmount."""
     run("mount", "-t", "ext4", "-o", "loop,noinit_itable", image, place)
 
 
-def attached() -> dict[str, Path]:
+def backing_files() -> dict[str, Path]:
     """Returns the file behind each loop device that is in use."""
     files = {}
     for entry in Path("/sys/block").glob("loop*"):
@@ -54,7 +54,7 @@ def attached() -> dict[str, Path]:
 
 def devices(folder: Path) -> list[str]:
     """Returns the loop devices of the images in a folder."""
-    return [device for device, file in attached().items() if file.parent == folder]
+    return [device for device, file in backing_files().items() if file.parent == folder]
 
 
 def places(folder: Path, pid: int | None = None) -> list[Path]:
@@ -64,7 +64,7 @@ def places(folder: Path, pid: int | None = None) -> list[Path]:
 
 
 def unmount(place: Path) -> None:
-    """Lazily, because a reader of a log file must not block a rollback."""
+    """Unmounts `place` lazily, because a reader of a log file must not block a rollback."""
     run("umount", "--lazy", place)
 
 
@@ -79,19 +79,19 @@ def is_released(folder: Path) -> bool:
 
 def shut_down(place: Path, image: Path) -> None:
     """Stops the file system at `place` without writing anything. Raises EngineError unless it is that of `image`."""
-    with _guarded(place, image) as descriptor:
+    with _open_verified_mount(place, image) as descriptor:
         fcntl.ioctl(descriptor, _SHUTDOWN, struct.pack("I", _NO_LOG_FLUSH))
 
 
 def freeze(place: Path, image: Path) -> None:
     """Blocks all writes to the file system at `place`. Raises EngineError unless it is that of `image`."""
-    with _guarded(place, image) as descriptor:
+    with _open_verified_mount(place, image) as descriptor:
         fcntl.ioctl(descriptor, _FREEZE, 0)
 
 
 def thaw(place: Path, image: Path) -> None:
     """Lets the writes to `image` go on, and leaves any other file system alone. It touches no file there."""
-    with _opened(place) as descriptor:
+    with _open_directory(place) as descriptor:
         try:
             if _is_on(descriptor, image):
                 fcntl.ioctl(descriptor, _THAW, 0)
@@ -101,16 +101,18 @@ def thaw(place: Path, image: Path) -> None:
 
 
 def is_frozen(image: Path) -> bool:
-    """Reads the superblock of an image that is in use. Only while it is frozen does its journal need no replay."""
+    """Returns whether a mounted image is frozen. Only then does its superblock say that the journal needs no replay."""
     with image.open("rb") as file:
         file.seek(_FEATURES_AT)
         return not file.read(1)[0] & _NEEDS_RECOVERY
 
 
 @contextmanager
-def _guarded(place: Path, image: Path) -> Iterator[int]:
-    """The calls would stop any file system, including the host's. So the checks use the descriptor that they get."""
-    with _opened(place) as descriptor:
+def _open_verified_mount(place: Path, image: Path) -> Iterator[int]:
+    """Opens `place`, and raises EngineError unless it is on `image` and the rollback doesn't need it. A freeze or
+    shutdown would stop any file system, even the host's.
+    """
+    with _open_directory(place) as descriptor:
         if not _is_on(descriptor, image):
             raise EngineError(f"No fault injected: {place} is not on the image {image}.")
         for needed in (Path("/"), state.root()):
@@ -122,7 +124,7 @@ def _guarded(place: Path, image: Path) -> Iterator[int]:
 
 
 @contextmanager
-def _opened(place: Path) -> Iterator[int]:
+def _open_directory(place: Path) -> Iterator[int]:
     descriptor = os.open(place, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
     try:
         yield descriptor

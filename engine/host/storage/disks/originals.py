@@ -18,24 +18,26 @@ _AT_FDCWD, _EXCHANGE = -100, 2  # renameat2(2)
 
 
 def protect(directory: Path) -> None:
-    """Begins with the directory itself, so that `is_protected` also sees an interrupted call."""
+    """Makes the directory and its content immutable. The directory comes first, so `is_protected` also sees an
+    interrupted call.
+    """
     set_immutable(directory, on=True)
-    _set_below(directory, on=True)
+    _set_immutable_below(directory, on=True)
 
 
 def unprotect(directory: Path) -> None:
-    _set_below(directory, on=False)
+    _set_immutable_below(directory, on=False)
     set_immutable(directory, on=False)
 
 
 def is_protected(directory: Path) -> bool:
-    """Raises OSError if the file system has no such flags."""
-    with _opened(directory) as descriptor:
+    """Returns whether the directory is immutable. Raises OSError if the file system has no such flag."""
+    with _open_without_links(directory) as descriptor:
         return bool(_flags(descriptor)[0] & _IMMUTABLE)
 
 
 def set_immutable(path: Path | str, *, on: bool, folder: int | None = None) -> None:
-    with _opened(path, folder) as descriptor:
+    with _open_without_links(path, folder) as descriptor:
         flags = _flags(descriptor)
         flags[0] = flags[0] | _IMMUTABLE if on else flags[0] & ~_IMMUTABLE
         fcntl.ioctl(descriptor, _SET_FLAGS, flags)
@@ -49,12 +51,14 @@ def exchange(one: Path, other: Path) -> None:
 
 
 def sync(path: Path) -> None:
-    with _opened(path) as descriptor:
+    with _open_without_links(path) as descriptor:
         os.fsync(descriptor)
 
 
-def _set_below(directory: Path, *, on: bool) -> None:
-    """Follows no links: the files belong to the node's user, who has fewer rights than chaosboard."""
+def _set_immutable_below(directory: Path, *, on: bool) -> None:
+    """Sets or clears the immutable flag of everything in the directory. It follows no links, since the node's user has
+    fewer rights than chaosboard.
+    """
     for _, folders, files, folder in os.fwalk(directory):
         for name in (*folders, *files):
             with suppress(FileNotFoundError):
@@ -70,7 +74,7 @@ def _flags(descriptor: int) -> "array.array[int]":
 
 
 @contextmanager
-def _opened(path: Path | str, folder: int | None = None) -> Iterator[int]:
+def _open_without_links(path: Path | str, folder: int | None = None) -> Iterator[int]:
     descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, dir_fd=folder)
     try:
         yield descriptor

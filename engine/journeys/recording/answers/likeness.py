@@ -8,10 +8,10 @@ from urllib.parse import unquote, urljoin, urlsplit
 import orjson
 
 from engine.exchange.journeys.calls import identifier
-from engine.exchange.journeys.draft import Draft, spelling
+from engine.exchange.journeys.draft import Draft, normalize_spelling
 from engine.formats.json_object import Json
 from engine.journeys.answers import is_error, signs
-from engine.journeys.recording.answers.reply import Reply, varies
+from engine.journeys.recording.answers.reply import Reply, looks_like_id
 
 KEYS = ("status", "redirects_to", "contains", "check")
 POLL = "30s"
@@ -23,12 +23,12 @@ _STATE_IN_XML = re.compile(r"<(?:\w+:)?(?:status|state|result)>(?:ok|success|tru
 
 
 def is_judged(draft: Draft) -> bool:
-    """Whether the request says more of its answer than its protocol does."""
-    return {key: draft.good[key] for key in KEYS if key in draft.good} not in ({}, of_protocol(draft))
+    """Returns whether the request has conditions on its answer beyond those of its protocol."""
+    return {key: draft.good[key] for key in KEYS if key in draft.good} not in ({}, protocol_conditions(draft))
 
 
-def of_protocol(draft: Draft) -> Json:
-    """GraphQL and remote calls report errors with status 200."""
+def protocol_conditions(draft: Draft) -> Json:
+    """Returns the conditions that find errors of GraphQL and remote calls, which come with status 200."""
     if draft.kind == "body" and "<methodCall" in draft.body:
         return {"contains": "<params"}
     is_batch = draft.kind == "json" and isinstance(draft.body, list)
@@ -40,8 +40,11 @@ def of_protocol(draft: Draft) -> Json:
     return {"check": f"!([?{key}])" if is_batch else f"!{key}"}
 
 
-def expected(draft: Draft, reply: Reply, typed: Collection[str], form: Reply | None) -> Json:
-    """`typed` are the texts that differ between passes, and `form` is the page before this request."""
+def conditions_from_reply(draft: Draft, reply: Reply, typed: Collection[str], form: Reply | None) -> Json:
+    """Returns a request's conditions that accept answers like the recorded one.
+
+    `typed` are the texts that differ between passes, and `form` is the page before this request.
+    """
     if reply.redirect and draft.writes:
         is_followed, to = 200 <= reply.status < 300, destination(reply.redirect, draft.path, typed)
         may_refuse = is_followed and "*" not in to and not draft.has_password  # and go to the same page
@@ -51,8 +54,8 @@ def expected(draft: Draft, reply: Reply, typed: Collection[str], form: Reply | N
         return {}
     if isinstance(reply.data, dict | list):
         conditions = [
-            of_protocol(draft).get("check"),
-            *_shape(draft, reply),
+            protocol_conditions(draft).get("check"),
+            *_json_conditions(draft, reply),
             *(_condition(sign) for sign in signs.in_json(reply.data) if sign.is_good),
         ]
         return {"check": " && ".join(dict.fromkeys(filter(None, conditions)))}
@@ -70,24 +73,26 @@ def _without_errors(reply: Reply) -> Json:
 
 
 def destination(location: str, base: str, typed: Collection[str]) -> str:
-    """The path of a redirect, with `*` for each part that differs between passes."""
+    """Returns the path of a redirect, with `*` for each part that differs between passes."""
     try:
         path = urlsplit(urljoin(base.partition("?")[0], location)).path or "/"
     except ValueError:
         return "*"
-    own = {spelling(text) for text in typed if len(text) > 2}
+    own = {normalize_spelling(text) for text in typed if len(text) > 2}
 
     def part(written: str) -> str:
         plain = unquote(written)
         return (
-            "*" if varies(plain) or "{" in plain or any(text in spelling(plain) for text in own) else written
+            "*"
+            if looks_like_id(plain) or "{" in plain or any(text in normalize_spelling(plain) for text in own)
+            else written
         )
 
     return "/".join(map(part, re.sub(r";[^/]*", "*", path).split("/")))
 
 
-def _shape(draft: Draft, reply: Reply) -> Iterator[str]:
-    """The answer has its id or another of its first fields, and reports no error. A change that has neither says yes."""
+def _json_conditions(draft: Draft, reply: Reply) -> Iterator[str]:
+    """Yields conditions that a JSON answer has its id, first fields or success flag, and reports no error."""
     data = reply.data
     if isinstance(data, list):
         yield "type(@) == 'array'"
@@ -98,7 +103,7 @@ def _shape(draft: Draft, reply: Reply) -> Iterator[str]:
     path = ""
     if draft.operation and isinstance(data.get("data"), dict):
         path, fields = "data.", data["data"]
-    elif not of_protocol(draft):
+    elif not protocol_conditions(draft):
         fields = data
     else:
         return
@@ -114,12 +119,12 @@ def _shape(draft: Draft, reply: Reply) -> Iterator[str]:
         yield f"not_null({', '.join(names)}) != null" if names[1:] else f"{names[0]} != null"
     state = data.get("status")
     if draft.writes and isinstance(state, str) and state.lower() not in ("ok", "success", *signs.FAILED):
-        yield f"!contains(`{_listed(state, signs.FAILED)}`, status)"
+        yield f"!contains(`{_json_word_list(state, signs.FAILED)}`, status)"
     yield from (f"!{key}" for key in ("error", "errors") if key not in data and not path)
 
 
-def _listed(like: str, words: Sequence[str], *more: str) -> str:
-    """As JSON, in capitals if `like` has them."""
+def _json_word_list(like: str, words: Sequence[str], *more: str) -> str:
+    """Returns the words as a JSON list, in capitals if `like` has them."""
     spelled = (word.upper() if like.isupper() else word for word in words)
     return orjson.dumps(list(dict.fromkeys([*more, *spelled]))).decode()
 
@@ -139,7 +144,7 @@ def _condition(sign: signs.Sign) -> str:
 
 
 def _title(reply: Reply, typed: Collection[str]) -> str:
-    """The start of the page's title, which a login page or an error page in its place would lack.
+    """Returns the start of the page's title, which a login page or an error page in its place would lack.
 
     A title of one part may be that of all pages, so the heading comes before it.
     """
@@ -150,7 +155,7 @@ def _title(reply: Reply, typed: Collection[str]) -> str:
 
 
 def _phrase(reply: Reply, typed: Collection[str], form: Reply | None) -> str:
-    """A text that the answer to a form has, and the form has not."""
+    """Returns a text that the answer to a form has, and the form itself lacks."""
     if not reply.page or not reply.page.body:
         said = _SAYS_DONE.fullmatch(reply.text) or _STATE_IN_XML.search(reply.text)
         return said[0].strip() if said and _is_fixed(said[0], typed) else ""
@@ -173,12 +178,14 @@ def _phrase(reply: Reply, typed: Collection[str], form: Reply | None) -> str:
 
 
 def _is_fixed(text: str, typed: Collection[str]) -> bool:
-    own = spelling(text)
-    return not any(spelling(one) in own or own in spelling(one) for one in typed if len(one) > 2)
+    own = normalize_spelling(text)
+    return not any(
+        normalize_spelling(one) in own or own in normalize_spelling(one) for one in typed if len(one) > 2
+    )
 
 
 def state_of(reply: Reply) -> tuple[str, Any] | None:
-    """The path and value of the field in which a job says how far it is."""
+    """Returns the path and value of the field in which a job says how far it is."""
     fields = (field for field in signs.outer_fields(reply.data) if signs.STATE_KEY.fullmatch(field[0][-1]))
     return next(((_path(place), value) for place, value in fields if isinstance(value, str | bool)), None)
 
@@ -188,21 +195,21 @@ def is_waiting(reply: Reply) -> bool:
     return reply.status == 202 or bool(state and (state[1] is False or str(state[1]).lower() in WAITING))
 
 
-def until(earlier: Reply, last: Reply) -> Json:
-    """Polls until the answer is like `last`, or no longer like `earlier` where that is all that is known."""
+def polling_conditions(earlier: Reply, last: Reply) -> Json:
+    """Returns the keys that poll until the answer is like `last`, or else no longer like `earlier`."""
     state = state_of(last)
     if state and not is_waiting(last):
         return {"poll": POLL, "check": f"{state[0]} == `{orjson.dumps(state[1]).decode()}`"}
     if state and state[1] is False:
         return {"poll": POLL, "check": f"{state[0]} == `true`"}
     if state:
-        listed = _listed(state[1], (*WAITING, *signs.FAILED), state[1])
+        listed = _json_word_list(state[1], (*WAITING, *signs.FAILED), state[1])
         return {"poll": POLL, "check": f"{state[0]} != null && !contains(`{listed}`, {state[0]})"}
     return {"poll": POLL} | ({"status": [200, 201, 204]} if earlier.status == 202 else {})
 
 
 def refusal(draft: Draft, reply: Reply, earlier: Sequence[Reply]) -> Json:
-    """For an answer that refuses the request with a good status, the keys that tell it from a good one.
+    """Returns the conditions that catch an answer which refuses with a good status, or {} for a good answer.
 
     A message that one of the `earlier` answers has belongs to the page.
     """

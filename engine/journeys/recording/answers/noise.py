@@ -63,11 +63,11 @@ def join_redirects(recorded: Sequence[Recorded]) -> list[Recorded]:
     listed = [one for one in recorded if one.skipped in ("", FAILED)]
     for i, one in enumerate(listed):
         if not one.skipped:
-            _follow(one, listed[i + 1 : i + WINDOW])
+            _follow_redirects(one, listed[i + 1 : i + WINDOW])
     return [one for one in listed if one.skipped != FOLLOWED]
 
 
-def _follow(one: Recorded, later: Sequence[Recorded]) -> None:
+def _follow_redirects(one: Recorded, later: Sequence[Recorded]) -> None:
     url, method = one.call.url, one.call.method
     while one.reply.status in REDIRECTS and (location := one.reply.header("location")):
         try:
@@ -91,7 +91,7 @@ def _follow(one: Recorded, later: Sequence[Recorded]) -> None:
 
 
 def _is_repeated(one: Recorded, later: Sequence[Recorded]) -> bool:
-    """Whether the same is read again before anything changes. If it was not ready, the later request polls."""
+    """Returns whether the same is read again before any change. If it wasn't ready, the later request polls."""
 
     def key(call: Call) -> tuple[str, str, str | None]:
         return call.method, _CACHE_BUSTER.sub("", call.url), call.body
@@ -101,7 +101,7 @@ def _is_repeated(one: Recorded, later: Sequence[Recorded]) -> bool:
         if key(other.call) == key(one.call):
             has_moved = likeness.state_of(one.reply) != likeness.state_of(other.reply)
             if one.poll or has_moved or likeness.is_waiting(one.reply) or one.reply.status in (404, 409, 425):
-                other.poll = likeness.until(one.reply, other.reply)
+                other.poll = likeness.polling_conditions(one.reply, other.reply)
             return True
         if (other.writes and not other.skipped) or any(value.text in given for value in other.values):
             break
@@ -109,7 +109,7 @@ def _is_repeated(one: Recorded, later: Sequence[Recorded]) -> bool:
 
 
 def _why_noise(one: Recorded, later: Sequence[Recorded]) -> str:
-    """A request whose answer gives a value to a later one is never noise."""
+    """Returns why a request is noise, or "". One whose answer gives a value to a later request never is."""
     reply = one.reply
     is_page = reply.redirect or re.search(r"<(html|title)\b", reply.text[:5000], re.IGNORECASE)
     if is_page or reply.status == 201:
@@ -129,7 +129,7 @@ def _why_noise(one: Recorded, later: Sequence[Recorded]) -> str:
 
 
 def _is_typed_on(one: Recorded, later: Sequence[Recorded]) -> bool:
-    """Whether a later request searches for the same text with more letters."""
+    """Returns whether a later request searches for the same text with more letters."""
     begun = [v for v in one.values if v.where == "query" and v.text and not v.text[-1].isdigit()]
     return not one.writes and any(
         (new.where, new.name) == ("query", old.name)
@@ -143,7 +143,7 @@ def _is_typed_on(one: Recorded, later: Sequence[Recorded]) -> bool:
 
 
 def _is_submitted_later(one: Recorded, later: Sequence[Recorded]) -> bool:
-    """Whether a script sent the fields of a form ahead of the form itself."""
+    """Returns whether a script sent the fields of a form ahead of the form itself."""
     form = next(
         (other for other in later if other.writes and (other.reply.redirect or other.reply.page)), None
     )

@@ -9,10 +9,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from engine.exchange.journeys.calls import Answer, Call, typed_fields
-from engine.exchange.journeys.draft import Value, is_structured, spelling
+from engine.exchange.journeys.draft import Value, is_structured, normalize_spelling
 from engine.journeys.recording.answers import likeness
 from engine.journeys.recording.answers.noise import Recorded
-from engine.journeys.recording.answers.reply import Reply, is_random, varies
+from engine.journeys.recording.answers.reply import Reply, is_random, looks_like_id
 
 LOOK_BACK = 20  # answers in which a value is searched as text
 MAX_FIELDS = 200  # of an answer, whose names are kept though no request repeats them
@@ -22,10 +22,10 @@ _NAME_IN_URL = re.compile(r"title|name|page|slug|key|tag", re.IGNORECASE)
 
 
 def calls(recorded: Sequence[Recorded]) -> list[Call]:
-    """Those that are not skipped, each with its answer."""
+    """Returns the recorded calls that are not skipped, each with what a journey needs of its answer."""
     used = [one for one in recorded if not one.skipped]
     last_sent = {text: i for i, one in enumerate(used) for value in one.values for text in texts_in(value)}
-    absent = {value.text for one in recorded if one.reply.status == 404 for value in _named(one)}
+    absent = {value.text for one in recorded if one.reply.status == 404 for value in _name_candidates(one)}
     typed: dict[str, None] = {}
     found = []
     for i, one in enumerate(used):
@@ -33,7 +33,7 @@ def calls(recorded: Sequence[Recorded]) -> list[Call]:
         roles = _roles(one, earlier) if one.writes else {}
         creates = [
             value.text
-            for value in _named(one)
+            for value in _name_candidates(one)
             if one.writes and _is_new(value, one, absent) and not _was_read(one, earlier)
         ]
         typed |= dict.fromkeys([*creates, *(v.text for v in one.values if roles.get(v.name) == "typed")])
@@ -48,9 +48,13 @@ def calls(recorded: Sequence[Recorded]) -> list[Call]:
             *typed,
             *(v.text for other in used[: i + 1] for v in other.values if v.name in other.call.roles),
         ]
-        good = likeness.expected(one.draft, reply, sent, form) | one.poll
+        good = likeness.conditions_from_reply(one.draft, reply, sent, form) | one.poll
         if not one.poll and earlier and earlier[-1].reply.status == 202 and not one.writes:
-            good |= likeness.until(reply, reply) if likeness.state_of(reply) else {"poll": likeness.POLL}
+            good |= (
+                likeness.polling_conditions(reply, reply)
+                if likeness.state_of(reply)
+                else {"poll": likeness.POLL}
+            )
         answer = Answer(
             reply.first.status, fields, dict.fromkeys(reply.cookies, ""), offers, shows, good, one.page
         )
@@ -63,7 +67,7 @@ def calls(recorded: Sequence[Recorded]) -> list[Call]:
 
 
 def texts_in(value: Value) -> Iterator[str]:
-    """The value, and the tokens within it."""
+    """Yields the value's text, and the tokens within it."""
     yield from (value.text, value.text.rpartition(" ")[2])
     yield from TOKEN.findall(value.text[:5000])
 
@@ -74,7 +78,7 @@ def _has(reply: Reply, text: str) -> bool:
 
 
 def _roles(one: Recorded, earlier: Sequence[Recorded]) -> dict[str, str]:
-    """By the form that has the field. Without one, a text is typed if no earlier answer has it."""
+    """Returns whether each field was typed, chosen or a password. Without its form, a new text counts as typed."""
     fields = {field.name: field for other in earlier for field in other.reply.form_fields}
     roles = {}
     for value in (value for value in one.values if value.where == "body" and value.is_text):
@@ -88,32 +92,34 @@ def _roles(one: Recorded, earlier: Sequence[Recorded]) -> dict[str, str]:
     return roles
 
 
-def _named(one: Recorded) -> list[Value]:
-    """The values in the URL that may name a thing: the end of the path, and the query."""
+def _name_candidates(one: Recorded) -> list[Value]:
+    """Returns the values in the URL that may name a thing: the end of the path, and the query."""
     last = [value for value in one.values if value.where == "path" and value.text][-1:]
     values = (*last, *(value for value in one.values if value.where == "query"))
     return [value for value in values if _may_be_name(value.text)]
 
 
 def _may_be_name(text: str) -> bool:
-    """A name has a letter. A long word is a token, while a title of several words may be longer."""
+    """Returns whether a text can be a name: it has a letter, and is not a long single word, as a token is."""
     limit = 100 if " " in text else 32
     return bool(re.search(r"[^\W\d_]", text)) and len(text) < limit
 
 
 def _is_new(value: Value, one: Recorded, absent: set[str]) -> bool:
-    """Whether the request makes what the value names: it was not there before, or the answer leads to it."""
+    """Returns whether the request creates what the value names: it was absent, or the answer leads to it."""
     if value.where == "path":
         is_put = one.call.method == "PUT" or any((v.name, v.text) == ("_method", "put") for v in one.values)
         return (is_put and one.reply.status == 201) or (value.text in absent and one.call.method != "DELETE")
-    led_to = {spelling(offer.value) for offer in one.reply.offers if offer.expression.startswith("url:")}
+    led_to = {
+        normalize_spelling(offer.value) for offer in one.reply.offers if offer.expression.startswith("url:")
+    }
     return bool(_NAME_IN_URL.fullmatch(value.name)) and (
-        spelling(value.text) in led_to or value.text in absent
+        normalize_spelling(value.text) in led_to or value.text in absent
     )
 
 
 def _was_read(one: Recorded, earlier: Sequence[Recorded]) -> bool:
-    """Some services answer 201 to a PUT that only changes a thing."""
+    """Returns whether a PUT's resource was read before. Some services answer 201 to a mere change."""
     return one.call.method == "PUT" and any(
         other.call.method == "GET" and other.draft.resource == one.draft.resource for other in earlier
     )
@@ -130,7 +136,7 @@ def _search_texts(one: Recorded, earlier: Sequence[Recorded]) -> None:
         if (
             lead
             and made is not None
-            and varies(value.text)
+            and looks_like_id(value.text)
             and (value.where == "path" or "id" in value.name.lower())
         ):
             link = re.compile(rf"{re.escape(lead + value.text)}(?![\w-])")

@@ -9,7 +9,7 @@ from urllib.parse import parse_qsl, unquote
 
 from selectolax.lexbor import LexborHTMLParser
 
-from engine.exchange.journeys.calls import field_name, fields_of, parsed
+from engine.exchange.journeys.calls import field_name, fields_of, parse_json
 from engine.journeys.answers import Content, signs
 
 REDIRECTS = (301, 302, 303, 307, 308)
@@ -38,7 +38,7 @@ class Field(NamedTuple):
 
 
 def is_random(text: str) -> bool:
-    """Whether a program rather than a person made the text, so that an equal one is no accident."""
+    """Returns whether a program rather than a person made the text, so that an equal one is no accident."""
     if len(text) < 8 or re.search(r"\s|@|://|^[a-z]+/[\w.+-]+$", text):
         return False
     has_both = re.search(r"\d", text) and re.search(r"[A-Za-z]", text)
@@ -47,8 +47,8 @@ def is_random(text: str) -> bool:
     return bool(has_both or is_jumbled or re.search(r"\d{8}|[A-Z]{14}|[a-z]{24}|[A-Za-z]{32}", text))
 
 
-def varies(word: str) -> bool:
-    """Whether a part of a URL or a page looks like an id."""
+def looks_like_id(word: str) -> bool:
+    """Returns whether a part of a URL or a page looks like an id."""
     return bool(re.fullmatch(r"(?!v\d$).*\d.*|[A-Z]{5,}", word)) or is_random(word)
 
 
@@ -67,7 +67,7 @@ class Reply:
 
     @property
     def redirect(self) -> str:
-        """Where the first answer redirects to."""
+        """Returns where the first answer redirects to, or ""."""
         return self.first.header("location") if self.first.status in REDIRECTS else ""
 
     @property
@@ -79,7 +79,7 @@ class Reply:
 
     @cached_property
     def data(self) -> Any:
-        return parsed(self.text)
+        return parse_json(self.text)
 
     @cached_property
     def fields(self) -> dict[str, str]:
@@ -102,7 +102,7 @@ class Reply:
 
     @cached_property
     def content(self) -> Content:
-        """Only what the answer reports: a replay has no undisturbed answer to compare its parts with."""
+        """Returns only what the answer reports, since a replay has no undisturbed answer to compare it with."""
         return Content(
             data=self.data, messages=signs.messages(self.text, self.page) if self.data is None else []
         )
@@ -121,13 +121,13 @@ class Reply:
 
     @cached_property
     def offers(self) -> list[Offer]:
-        """All values that have a name. Hidden fields come first, and cookies last."""
+        """Returns all named values that a journey could keep from the answer: hidden fields first, cookies last."""
         found = [*self._hidden_fields()]
         found += [Offer(field_name(path), path, value) for path, value in self.fields.items()]
         for node in self.page.css("meta[name][content]") if self.page else ():
             name = node.attributes["name"] or ""
             found.append(Offer(name, f"meta:{name}", node.attributes["content"] or ""))
-        found += [offer for location in self.locations for offer in _in_url(location)]
+        found += [offer for location in self.locations for offer in _offers_in_url(location)]
         found += [
             Offer(name, f"header:{name}", value)
             for one in (self, *self.before)
@@ -139,7 +139,7 @@ class Reply:
         return [offer for offer in found if offer.value and first[offer.expression] is offer]
 
     def _hidden_fields(self) -> Iterator[Offer]:
-        """Also a code that a form proposes. Rails pairs each checkbox with a hidden field, which is no such value."""
+        """Returns a page's hidden fields and proposed codes, but not those that Rails pairs with checkboxes."""
         shown = {
             f.name
             for f in self.form_fields
@@ -148,34 +148,36 @@ class Reply:
         return (Offer(f.name, f"input:{f.name}", f.value) for f in self.form_fields if f.name not in shown)
 
     def link_to(self, name: str) -> Offer | None:
-        """The id after `name/` in the Location, or else in a link that a JSON answer has outside its lists."""
+        """Finds the id after `name/` in the Location, or else in a link that a JSON answer has outside its lists."""
         in_url = (
-            o for o in self.offers if o.expression.startswith("url:") and o.name == name and varies(o.value)
+            o
+            for o in self.offers
+            if o.expression.startswith("url:") and o.name == name and looks_like_id(o.value)
         )
         pattern = rf"\b{re.escape(name)}\\?/([\w-]+)"
         links = (re.search(pattern, text) for path, text in self.fields.items() if name and "[" not in path)
         in_json = (
             Offer(name, f"regex:{pattern}", link[1])
             for link in links
-            if link and varies(link[1]) and re.findall(pattern, self.text)[:1] == [link[1]]
+            if link and looks_like_id(link[1]) and re.findall(pattern, self.text)[:1] == [link[1]]
         )
         return next(in_url, None) or next(in_json, None)
 
     def link_beside(self, name: str, mark: str) -> Offer | None:
-        """The id after `name/` in that entry of a page which shows the mark."""
+        """Finds the id after `name/` in the entry of the page that shows the mark."""
         entries = (
             (node.html or "" for node in self.page.css("li, tr, article, div, p, a"))
             if self.page and mark
             else ()
         )
         for entry in sorted((entry for entry in entries if mark in entry), key=len):
-            for value in filter(varies, re.findall(rf"\b{re.escape(name)}/([\w-]+)", entry)):
+            for value in filter(looks_like_id, re.findall(rf"\b{re.escape(name)}/([\w-]+)", entry)):
                 expression = self.pattern_of(value, f"{name}/", [mark])
                 return Offer(name, expression.replace(mark, "{mark}"), value) if mark in expression else None
         return None
 
     def in_form(self, resource: str, name: str) -> Offer | None:
-        """A value in the action of the form that is sent to that path, or in one of its hidden fields."""
+        """Finds a value in the action of the form that is sent to that path, or in one of its hidden fields."""
         for node in self.page.css("form[action]") if self.page else ():
             url, _, query = (node.attributes["action"] or "").partition("?")
             hidden = {one.attributes["name"]: one.attributes.get("value") for one in node.css("input[name]")}
@@ -186,7 +188,7 @@ class Reply:
         return None
 
     def pattern_of(self, value: str, lead: str = "", beside: Iterable[str] = ()) -> str:
-        """A `regex:` expression that finds the value by the text before it; "" if none does.
+        """Returns a `regex:` expression that finds the value by the text before it, or "" if none does.
 
         `lead` must stand right before the value. Of a list, the entry that shows a text of `beside` is taken.
         """
@@ -199,7 +201,7 @@ class Reply:
         group = f"({next((shape for shape in shapes if re.fullmatch(shape, value)), shapes[-1])})"
         words = _WORD.findall(self.text[max(0, place.start(1) - 120) : place.start(1)])
         leads = [
-            "".join(map(_any_such, words[i:]))
+            "".join(map(_word_pattern, words[i:]))
             for i in reversed(range(len(words)))
             if re.fullmatch(r"(?!value|content|href)[A-Za-z_-]{2,}", words[i])
         ]
@@ -215,20 +217,20 @@ class Reply:
             ]
             patterns = [after for after, _ in own] + [before for _, before in own] + patterns
         elif form := re.findall(r"<form\b[^<>]*?\s(action=[\"'][^\"'<>]+[\"'])", self.text[: place.start()]):
-            action = "".join(map(_any_such, _WORD.findall(form[-1])))
+            action = "".join(map(_word_pattern, _WORD.findall(form[-1])))
             patterns += [rf"{action}[\s\S]*?{pattern}" for pattern in patterns[:2]]
         matches = ((pattern, re.search(pattern, self.text)) for pattern in patterns)
         return next((f"regex:{pattern}" for pattern, found in matches if found and found[1] == value), "")
 
 
-def _any_such(word: str) -> str:
+def _word_pattern(word: str) -> str:
     if word.isspace():
         return r"\s+"
-    return r"[\w-]+" if varies(word) else re.escape(word).replace(r"\-", "-")
+    return r"[\w-]+" if looks_like_id(word) else re.escape(word).replace(r"\-", "-")
 
 
-def _in_url(url: str) -> Iterator[Offer]:
-    """Each part of the path is found by the last word before it that is no id, which is its name."""
+def _offers_in_url(url: str) -> Iterator[Offer]:
+    """Yields the parts of a URL as values to keep. The last word before a part that is not an id is its name."""
     path, _, query = re.sub(r"^(\w+:)?//[^/?#]*", "", url).partition("#")[0].partition("?")
     name, lead = "", r"^(?:\w+://[^/]+)?"
     if path.startswith("/"):
@@ -237,6 +239,6 @@ def _in_url(url: str) -> Iterator[Offer]:
         stem = re.sub(r"\.[a-z]{2,5}$", "", part)
         stops = "/?#" if stem == part else "/?#."
         yield Offer(name, f"url:{lead}([^{stops}]+)", unquote(stem))
-        name, lead = (name, f"{lead}[^/]+/") if varies(stem) else (part, f"(?:^|/){re.escape(part)}/")
+        name, lead = (name, f"{lead}[^/]+/") if looks_like_id(stem) else (part, f"(?:^|/){re.escape(part)}/")
     for name, value in parse_qsl(query):
         yield Offer(name, f"url:[?&]{re.escape(name)}=([^&#]+)", value)

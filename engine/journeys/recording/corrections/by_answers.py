@@ -14,11 +14,11 @@ from engine.records.causes import Cause
 NOT_READY = (202, 404, 409, 412, 423, 425)
 
 
-def kept_values(script: Script, seen: Seen) -> list[Problem]:
-    return [*misplaced.placed(script, seen), *stale.renewed(script, seen)]
+def correct_kept_values(script: Script, seen: Seen) -> list[Problem]:
+    return [*misplaced.correct_sources(script, seen), *stale.renew_stale_values(script, seen)]
 
 
-def waits(script: Script, seen: Seen) -> list[Problem]:
+def add_polling(script: Script, seen: Seen) -> list[Problem]:
     """After a 202, lets the request poll that found the work not done."""
     accepted = next((i for i, reply in seen.replies.items() if reply.status == 202), len(script.drafts))
     notes = []
@@ -28,7 +28,9 @@ def waits(script: Script, seen: Seen) -> list[Problem]:
             continue
         if likeness.is_waiting(reply) or (i == seen.failed and reply.status in (200, *NOT_READY)):
             draft.good |= (
-                likeness.until(reply, reply) if likeness.is_waiting(reply) else {"poll": likeness.POLL}
+                likeness.polling_conditions(reply, reply)
+                if likeness.is_waiting(reply)
+                else {"poll": likeness.POLL}
             )
             notes.append(
                 Problem(
@@ -55,10 +57,12 @@ def require_likeness(script: Script, seen: Seen, mark: str) -> None:
         draft = script.drafts[i]
         if not likeness.is_judged(draft):
             form = seen.replies.get(i - 1)
-            draft.good |= likeness.expected(draft, reply, typed, form if form and form.page else None)
+            draft.good |= likeness.conditions_from_reply(
+                draft, reply, typed, form if form and form.page else None
+            )
 
 
-def loosened(script: Script, seen: Seen, mark: str) -> list[Problem]:
+def loosen_conditions(script: Script, seen: Seen, mark: str) -> list[Problem]:
     """Accepts an answer that differs from the recorded one, but shows no sign of a refusal."""
     reply = seen.refusal
     if seen.failed is None or not reply:
@@ -88,7 +92,7 @@ def loosened(script: Script, seen: Seen, mark: str) -> list[Problem]:
     return []
 
 
-def fetched_anew(script: Script, seen: Seen) -> list[Problem]:
+def refetch_token_each_pass(script: Script, seen: Seen) -> list[Problem]:
     """Lets each pass fetch a token that the setup got, where a second pass of one login can't use it again."""
     if seen.failed is None or seen.failed < len(script.setup):
         return []

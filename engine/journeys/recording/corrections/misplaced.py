@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from engine.errors import Problem
 from engine.exchange.journeys import kept, marking
 from engine.exchange.journeys.draft import Value
-from engine.journeys.recording.answers.reply import Reply, varies
+from engine.journeys.recording.answers.reply import Reply, looks_like_id
 from engine.journeys.recording.corrections import stale
 from engine.journeys.recording.script import Script, Seen
 from engine.records.causes import Cause, subject_of
@@ -15,7 +15,7 @@ _ID = re.compile(r"\d+|[\da-f-]{20,}")
 _ID = re.compile(r"\d+|[\da-f-]{20,}")
 
 
-def placed(script: Script, seen: Seen) -> Iterator[Problem]:
+def correct_sources(script: Script, seen: Seen) -> Iterator[Problem]:
     """Replaces each guess of where an answer has a value, and each place that was wrong."""
     for i, reply in seen.replies.items():
         draft = script.drafts[i]
@@ -24,23 +24,25 @@ def placed(script: Script, seen: Seen) -> Iterator[Problem]:
             if expression in kept.GUESSES.values() and reply.status < 400:
                 if found := next((path for path in expression.split(" || ") if path in reply.fields), ""):
                     draft.keep[name] = found
-                elif found := _guessed(script, name, reply, seen.mark):
+                elif found := _guess_source(script, name, reply, seen.mark):
                     draft.keep[name] = found
-                    yield Problem(draft.line, f"{{{name}}} is now kept from {_shown(found)}.")
-            elif own := _of_own_form(script, seen, name, expression, reply):
+                    yield Problem(draft.line, f"{{{name}}} is now kept from {_describe_source(found)}.")
+            elif own := _source_in_own_form(script, seen, name, expression, reply):
                 draft.keep[name] = own
                 yield Problem(draft.line, f"{{{name}}} is now kept from the form that is sent.")
-            elif is_lost and (use := _use(script, name)):
-                for source, offer in stale.like(use, script, seen, i + 1):
+            elif is_lost and (use := _first_use(script, name)):
+                for source, offer in stale.offers_named_like(use, script, seen, i + 1):
                     if offer.expression != expression or source is not draft:
                         del draft.keep[name]
                         source.keep[name] = offer.expression
-                        yield Problem(source.line, f"{{{name}}} is now kept from {_shown(offer.expression)}.")
+                        yield Problem(
+                            source.line, f"{{{name}}} is now kept from {_describe_source(offer.expression)}."
+                        )
                         break
 
 
-def _of_own_form(script: Script, seen: Seen, name: str, expression: str, page: Reply) -> str:
-    """For a refused form: `input:` reads the first field of that name, which may belong to another form."""
+def _source_in_own_form(script: Script, seen: Seen, name: str, expression: str, page: Reply) -> str:
+    """Returns an expression for the refused form's own field, as `input:` may read that of another form."""
     if seen.failed is None or not expression.startswith("input:"):
         return ""
     draft, field = script.drafts[seen.failed], expression.removeprefix("input:")
@@ -51,17 +53,17 @@ def _of_own_form(script: Script, seen: Seen, name: str, expression: str, page: R
     return own.expression if own and is_other else ""
 
 
-def _shown(expression: str) -> str:
+def _describe_source(expression: str) -> str:
     return "the header Location" if expression.startswith("url:") else expression
 
 
-def _use(script: Script, name: str) -> Value | None:
+def _first_use(script: Script, name: str) -> Value | None:
     return next((v for draft in script.drafts for v in draft.values() if f"{{{name}}}" in v.text), None)
 
 
-def _guessed(script: Script, name: str, reply: Reply, mark: str) -> str:
-    """The field of that name, or else the part of a link, or the header, that stands where the value is used."""
-    use = _use(script, name)
+def _guess_source(script: Script, name: str, reply: Reply, mark: str) -> str:
+    """Returns the field of that name, or else the part of a link or the header that fits the value's use."""
+    use = _first_use(script, name)
     if kept.kind_of(name) == "token":
         named = (o for o in reply.offers if kept.kind_of(o.name) == "token" and not kept.CSRF.search(o.name))
         in_head = (o.expression for o in named if o.expression.startswith(("header:", "cookie:")))
@@ -75,6 +77,6 @@ def _guessed(script: Script, name: str, reply: Reply, mark: str) -> str:
         link.expression if link else "",
         *(path for path, text in own.items() if "." in path and _ID.fullmatch(text)),
         kept.path_of(name, reply.fields),
-        *(o.expression for o in reply.offers if o.expression.startswith("url:") and varies(o.value)),
+        *(o.expression for o in reply.offers if o.expression.startswith("url:") and looks_like_id(o.value)),
     )
     return next(filter(None, found), "")

@@ -26,8 +26,8 @@ class Choice(NamedTuple):
         ]
 
 
-def of_reads(calls: Iterable[Call]) -> dict[str, str]:
-    """The recorded ones as a journey sends them, by the path of their request."""
+def referers_of_reads(calls: Iterable[Call]) -> dict[str, str]:
+    """Returns the recorded Referer of each reading request as a journey sends it, by the request's path."""
     return {
         Draft(call).resource: text
         for call in calls
@@ -38,7 +38,7 @@ def of_reads(calls: Iterable[Call]) -> dict[str, str]:
 
 
 def choices(script: Script, seen: Seen, recorded: Mapping[str, str]) -> Iterator[Choice]:
-    """A path that has a placeholder now gets the latest one."""
+    """Yields a Referer to try for a refused read. A path that now has a placeholder gets the latest one."""
     if recorded and seen.failed is not None and seen.refusal and seen.refusal.status in REFUSALS:
         draft = script.drafts[seen.failed]
         if not draft.call.changes_data and "referer" not in map(str.lower, draft.headers):

@@ -10,66 +10,74 @@ from engine.exchange.journeys import kept, marking
 from engine.exchange.journeys.calls import field_name
 from engine.exchange.journeys.draft import Draft, Value, is_structured
 from engine.journeys import templates
-from engine.journeys.recording.answers.reply import Offer, Reply, is_random, varies
+from engine.journeys.recording.answers.reply import Offer, Reply, is_random, looks_like_id
 from engine.journeys.recording.script import Script, Seen
 
 _AS_ID = re.compile(r"(uu)?id$|number$|key$|code$")
 _VERSION = re.compile(r"version|rev(ision)?$|etag|(updated|modified).?(at|on)?$|timestamp", re.IGNORECASE)
 
 
-def renewed(script: Script, seen: Seen) -> list[Problem]:
+def renew_stale_values(script: Script, seen: Seen) -> list[Problem]:
     return [
-        *_by_name(script, seen),
-        *_as_name(script, seen),
-        *_passwords(script, seen),
-        *_cookies(script, seen),
+        *_renew_by_name(script, seen),
+        *_renew_field_names(script, seen),
+        *_seal_passwords(script, seen),
+        *_drop_pasted_cookies(script, seen),
     ]
 
 
-def _plain(name: str) -> str:
-    """The same for `X-Form-Token`, `formToken` and `form_token`, and for all CSRF tokens."""
+def _normalize_name(name: str) -> str:
+    """Returns one name for `X-Form-Token`, `formToken` and `form_token`, and one for all CSRF tokens."""
     plain = re.sub(r"^x-|[\W_]", "", name.lower())
     return (
         "csrf" if kept.CSRF.search(name) and "param" not in plain else {"ifmatch": "etag"}.get(plain, plain)
     )
 
 
-def like(value: Value, script: Script, seen: Seen, before: int) -> Iterator[tuple[Draft, Offer]]:
-    """What the answers to the requests `before` have under a name like that of `value`, the latest first."""
+def offers_named_like(value: Value, script: Script, seen: Seen, before: int) -> Iterator[tuple[Draft, Offer]]:
+    """Yields what the answers to the requests `before` have under a name like that of `value`, latest first."""
     for i in sorted((i for i in seen.replies if i < before), reverse=True):
-        offers = [offer for offer in seen.replies[i].offers if _plain(offer.name) == _plain(value.name)]
+        offers = [
+            offer
+            for offer in seen.replies[i].offers
+            if _normalize_name(offer.name) == _normalize_name(value.name)
+        ]
         for offer in offers:
             if offer.expression.startswith(("input:", "url:")) or "[" not in offer.expression:
                 yield script.drafts[i], offer
 
 
-def pasted(draft: Draft) -> Iterator[tuple[Value, str]]:
-    """The values that are sent as they were pasted, each with its text in clear and without `Bearer`."""
+def pasted_values(draft: Draft) -> Iterator[tuple[Value, str]]:
+    """Yields the values that are sent as they were pasted, each with its text in clear and without `Bearer`."""
     for value in dict.fromkeys(draft.values()):
-        if kept.is_open(value) and not templates.names(value.text) and value not in draft.passwords:
-            plain = value._replace(text=_revealed(value.text))
+        if (
+            kept.may_come_from_answer(value)
+            and not templates.names(value.text)
+            and value not in draft.passwords
+        ):
+            plain = value._replace(text=_reveal_if_sealed(value.text))
             if not is_structured(plain.text):
                 yield value, plain.text.removeprefix(kept.scheme_of(plain))
 
 
-def take(script: Script, position: int, value: Value, giver: int, offer: Offer) -> Problem:
+def use_offer(script: Script, position: int, value: Value, giver: int, offer: Offer) -> Problem:
     """Lets a request send what an earlier answer offers. A cookie is read as late as possible, since it may change."""
-    drafts, scheme = script.drafts, kept.scheme_of(value._replace(text=_revealed(value.text)))
+    drafts, scheme = script.drafts, kept.scheme_of(value._replace(text=_reveal_if_sealed(value.text)))
     source = drafts[position - 1 if offer.expression.startswith("cookie:") else giver]
     drafts[position].replace(value, scheme + kept.keep(source, offer.name, offer.expression, drafts))
     name = "The id in its path" if value.where == "path" else value.name
     return Problem(drafts[position].line, f"{name} is now kept from the response to {source.line}.")
 
 
-def _by_name(script: Script, seen: Seen) -> Iterator[Problem]:
+def _renew_by_name(script: Script, seen: Seen) -> Iterator[Problem]:
     """Replaces a value that the journey sends as it was pasted, where a live answer has a newer one of that name."""
     drafts, stale = script.drafts, set[int]()
     for i, draft in enumerate(drafts):
-        for value, text in list(pasted(draft)):
+        for value, text in list(pasted_values(draft)):
             if found := _in_link(script, seen, i, value, text):
-                yield take(script, i, value, *found)
+                yield use_offer(script, i, value, *found)
                 continue
-            source, offer = next(like(value, script, seen, i), (None, None))
+            source, offer = next(offers_named_like(value, script, seen, i), (None, None))
             if not source or not offer or value in source.values():
                 continue
             if offer.expression.startswith("input:") and (i - 1 not in seen.replies or i - 1 in stale):
@@ -78,21 +86,21 @@ def _by_name(script: Script, seen: Seen) -> Iterator[Problem]:
                 continue
             if _is_stale(value._replace(text=text), offer, draft, i == seen.failed):
                 stale.add(i)
-                yield take(script, i, value, drafts.index(source), offer)
+                yield use_offer(script, i, value, drafts.index(source), offer)
 
 
 def is_typed_in(page: Reply, offer: Offer) -> bool:
-    """Whether a person fills in that field of the page. What the page puts there is only a suggestion."""
+    """Returns whether a person fills in that field of the page, so that its value is only a suggestion."""
     kinds = {field.kind for field in page.form_fields if offer.expression == f"input:{field.name}"}
     return bool(kinds) and "hidden" not in kinds and not kept.CSRF.search(offer.name)
 
 
 def _in_link(script: Script, seen: Seen, position: int, value: Value, text: str) -> tuple[int, Offer] | None:
-    """The id of what a step has made, or a token in the action of the form."""
+    """Finds the live id of what a step has created, or a token in the form's action, and its request's position."""
     draft = script.drafts[position]
     for i in sorted((i for i in seen.replies if i < position), reverse=True):
         source, reply, offer = script.drafts[i], seen.replies[i], None
-        if source.writes and source in script.steps and varies(text) and value.where != "header":
+        if source.writes and source in script.steps and looks_like_id(text) and value.where != "header":
             sent = {one.text for other in script.drafts[: i + 1] for one in other.values()}
             offer = (
                 reply.link_to(value.name) if value.where == "path" else _id_named(value.name, source, reply)
@@ -106,18 +114,18 @@ def _in_link(script: Script, seen: Seen, position: int, value: Value, text: str)
 
 
 def _id_named(name: str, source: Draft, reply: Reply) -> Offer | None:
-    """For `order`: the answer's `orderNumber`, or the `id` that `POST /orders` has given."""
-    noun = _AS_ID.sub("", _plain(name))
+    """Finds the id for a name such as `order`: the answer's `orderNumber`, or the `id` from `POST /orders`."""
+    noun = _AS_ID.sub("", _normalize_name(name))
     for path, text in reply.fields.items():
-        own = _plain(field_name(path))
+        own = _normalize_name(field_name(path))
         is_named = _AS_ID.search(own) and (_AS_ID.sub("", own) or marking.noun(source)) == noun
-        if noun and is_named and varies(text) and not re.search(r"\[|(?<!^data)\.", path):
+        if noun and is_named and looks_like_id(text) and not re.search(r"\[|(?<!^data)\.", path):
             return Offer(field_name(path), path, text)
     return None
 
 
-def _as_name(script: Script, seen: Seen) -> Iterator[Problem]:
-    """Some forms have their token as the name of a hidden field."""
+def _renew_field_names(script: Script, seen: Seen) -> Iterator[Problem]:
+    """Makes the journey read a hidden field's name from its form, since some forms use a token as that name."""
     for i, draft in enumerate(script.drafts):
         form = seen.replies.get(i - 1)
         if not form or draft.kind not in ("form", "multipart"):
@@ -134,12 +142,12 @@ def _as_name(script: Script, seen: Seen) -> Iterator[Problem]:
                 yield Problem(draft.line, "The name of a hidden field is now read from its form each time.")
 
 
-def _passwords(script: Script, seen: Seen) -> Iterator[Problem]:
-    """A field that its form hides as a password is sealed. Without another login, its request is that."""
+def _seal_passwords(script: Script, seen: Seen) -> Iterator[Problem]:
+    """Seals each field that its form hides as a password. Without another login, its request becomes the login."""
     for i, draft in enumerate(script.drafts):
         form = seen.replies.get(i - 1)
         names = [field.name for field in form.form_fields if field.kind == "password"] if form else []
-        for value, text in list(pasted(draft)):
+        for value, text in list(pasted_values(draft)):
             if (
                 value.where == "body"
                 and value.name in names
@@ -154,8 +162,8 @@ def _passwords(script: Script, seen: Seen) -> Iterator[Problem]:
                 yield Problem(draft.line, f"{value.name} is a password, and is now encrypted.")
 
 
-def _cookies(script: Script, seen: Seen) -> Iterator[Problem]:
-    """A refused request no longer sends the pasted cookies that an earlier answer has set anew."""
+def _drop_pasted_cookies(script: Script, seen: Seen) -> Iterator[Problem]:
+    """Stops a refused request from sending the pasted cookies that an earlier answer has set anew."""
     if seen.failed is None:
         return
     draft, given = (
@@ -163,7 +171,7 @@ def _cookies(script: Script, seen: Seen) -> Iterator[Problem]:
         {name for one in seen.before(seen.failed) for name in one.cookies},
     )
     for value in [v for v in draft.values() if (v.where, v.name.lower()) == ("header", "cookie")]:
-        pairs = _revealed(value.text).split("; ")
+        pairs = _reveal_if_sealed(value.text).split("; ")
         rest = [pair for pair in pairs if pair.partition("=")[0] not in given or templates.names(pair)]
         if rest != pairs:
             del draft.headers[value.name]
@@ -172,21 +180,21 @@ def _cookies(script: Script, seen: Seen) -> Iterator[Problem]:
 
 
 def _is_stale(value: Value, offer: Offer, draft: Draft, is_refused: bool) -> bool:
-    """A token that differs from the live one, or a version, which may differ in any later pass."""
+    """Returns whether a pasted value is a token that differs from the live one, or a version, which may change."""
     text = value.text
     if value.where == "path":
         return False
-    if draft.writes and _VERSION.search(_plain(value.name)):
+    if draft.writes and _VERSION.search(_normalize_name(value.name)):
         return True
     is_hidden = offer.expression.startswith("input:")
-    is_token = is_random(text) and (is_hidden or is_refused or not _plain(value.name).endswith("id"))
+    is_token = is_random(text) and (is_hidden or is_refused or not _normalize_name(value.name).endswith("id"))
     is_suspect = is_refused and (
         is_hidden or value.where == "header" or templates.is_secret_field(value.name)
     )
     return offer.value != text and bool(is_token or is_suspect or kept.CSRF.search(value.name))
 
 
-def _revealed(text: str) -> str:
+def _reveal_if_sealed(text: str) -> str:
     with suppress(Refused):
         sealed = re.fullmatch(r"\{?(sealed:[\w=-]+)\}?", text)
         return credentials.reveal(sealed[1]) if sealed else text

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from engine.errors import Problem
 from engine.exchange.journeys import kept
-from engine.exchange.journeys.draft import Value, spelling
+from engine.exchange.journeys.draft import Value, normalize_spelling
 from engine.journeys.recording import logins
 from engine.journeys.recording.answers.reply import Offer, Reply, is_random
 from engine.journeys.recording.corrections import stale
@@ -24,11 +24,14 @@ class Source(NamedTuple):
     offer: Offer
 
     def apply(self, script: Script) -> list[Problem]:
-        return [stale.take(script, self.position, self.value, self.giver, self.offer)]
+        return [stale.use_offer(script, self.position, self.value, self.giver, self.offer)]
 
 
 def choices(script: Script, seen: Seen) -> Iterator[Source]:
-    """Those with a word of the value's name first. No value of one host is tried on another, except a login's."""
+    """Yields live values to try in place of a refused token, those with a word of its name first.
+
+    No value of one host is tried on another, except a login's.
+    """
     if seen.failed is None or not seen.refusal:
         return
     draft = script.drafts[seen.failed]
@@ -41,18 +44,18 @@ def choices(script: Script, seen: Seen) -> Iterator[Source]:
     ]
     found = [
         Source(seen.failed, value, i, offer)
-        for value, text in stale.pasted(draft)
+        for value, text in stale.pasted_values(draft)
         if is_random(text) and not any(text in seen.replies[i].text for i in givers)
         for i in givers
-        for offer in _alike(text, value.name, seen.replies[i])
+        for offer in _offers_of_same_form(text, value.name, seen.replies[i])
         if not stale.is_typed_in(seen.replies[i], offer)
     ]
     # A login gets one try, since more could lock the account.
     yield from sorted(found, key=_rank)[: 1 if logins.is_login(draft) else None]
 
 
-def _alike(text: str, name: str, reply: Reply) -> Iterator[Offer]:
-    """Signed tokens differ a little in length."""
+def _offers_of_same_form(text: str, name: str, reply: Reply) -> Iterator[Offer]:
+    """Yields the answer's random values that look like the text. Signed tokens differ a little in length."""
     named = [
         o for o in reply.offers if is_random(o.value) and abs(len(o.value) - len(text)) <= len(text) // 50
     ]
@@ -66,7 +69,7 @@ def _alike(text: str, name: str, reply: Reply) -> Iterator[Offer]:
 
 
 def _rank(source: Source) -> tuple[bool, bool]:
-    words = {word for word in spelling(source.value.name).split() if len(word) > 2}
+    words = {word for word in normalize_spelling(source.value.name).split() if len(word) > 2}
     place = source.offer.expression.lower()
     return not any(word in place for word in words) and not kept.CSRF.search(place), place.startswith(
         "cookie:"

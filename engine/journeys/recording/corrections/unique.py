@@ -8,7 +8,7 @@ from typing import NamedTuple
 from engine.errors import Problem
 from engine.exchange.journeys import marking
 from engine.exchange.journeys.calls import Paste, words_of
-from engine.exchange.journeys.draft import Draft, Value, spelling
+from engine.exchange.journeys.draft import Draft, Value, normalize_spelling
 from engine.formats.json_object import Json
 from engine.formats.text import join
 from engine.journeys.expiry import names_login
@@ -48,7 +48,7 @@ class Choice(NamedTuple):
 
 
 def choices(script: Script, seen: Seen) -> Iterator[Choice]:
-    """For a refused request, the likeliest first: what the answer names, what identifies, all texts, then each."""
+    """Yields values of a refused request to make unique: those the answer names, identifiers, all texts, then each."""
     reply = seen.refusal
     if seen.failed is None or not reply or not (reply.status in CONFLICTS or reply.status < 400):
         return
@@ -56,15 +56,17 @@ def choices(script: Script, seen: Seen) -> Iterator[Choice]:
     is_logged_out = seen.cause is Cause.LOGGED_OUT or names_login(reply.redirect)
     if not draft.writes or logins.is_login(draft) or is_logged_out:
         return
-    values = [value for value in _open(draft) if value.where != "path"]
+    values = [value for value in _free_values(draft) if value.where != "path"]
     texts = [value for value in values if value.is_text and not re.fullmatch(r"[\d\s.,:TZ+-]+", value.text)]
-    said = f" {spelling(_complaint(reply))} "
-    named = [v for v in values if f" {_last_word(v.name)} " in said or f" {spelling(v.name)} " in said]
+    said = f" {normalize_spelling(_complaint(reply))} "
+    named = [
+        v for v in values if f" {_last_word(v.name)} " in said or f" {normalize_spelling(v.name)} " in said
+    ]
     likely = [
         value
         for value in values
         if "@" in value.text
-        or _IDENTIFIES.search(spelling(value.name))
+        or _IDENTIFIES.search(normalize_spelling(value.name))
         or (value in texts and re.search(r"\d", value.text))
     ]
     groups = [named, likely, texts, *([value] for value in (*named, *likely, *_names_in_url(draft), *values))]
@@ -73,11 +75,11 @@ def choices(script: Script, seen: Seen) -> Iterator[Choice]:
 
 
 def carriers(script: Script, *, in_url: bool = False) -> Iterator[Choice]:
-    """The texts that could take the mark, those of the last request first."""
+    """Yields the texts that could take the mark, those of the last request first."""
     for draft in reversed([draft for draft in script.steps if draft.writes]):
         texts = [
             value
-            for value in _open(draft)
+            for value in _free_values(draft)
             if value.where == "body" and value.is_text and re.fullmatch(r"[^\W\d][\w .,!?'@-]+", value.text)
             if not is_random(value.text) and not in_url
         ]
@@ -94,7 +96,7 @@ def refused_with_mark(script: Script, seen: Seen) -> Draft | None:
     return draft if draft in script.steps and draft.writes and _marked_fields(draft) else None
 
 
-def unmarked(paste: Paste, propose: Callable[[Paste], Json]) -> Json:
+def propose_without_mark(paste: Paste, propose: Callable[[Paste], Json]) -> Json:
     """Returns the journey without a mark in any field. A value that the user has chosen from a list gets none."""
     barred: dict[str, str] = {}
     while True:
@@ -110,7 +112,7 @@ def _marked_fields(draft: Draft) -> list[str]:
 
 
 def keys(script: Script) -> Iterator[Choice]:
-    """The fixed IDs by which a service may recognize a request as a repeat, the likeliest first."""
+    """Yields the fixed IDs by which a service may recognize a request as a repeat, the likeliest first."""
     for draft in reversed([draft for draft in script.steps if draft.writes]):
         ids = [value for value in dict.fromkeys(draft.values()) if _is_fixed_id(value, draft)]
         for value in sorted(ids, key=lambda value: not is_own_id(value, draft)):
@@ -118,7 +120,7 @@ def keys(script: Script) -> Iterator[Choice]:
 
 
 def is_own_id(value: Value, draft: Draft) -> bool:
-    """Whether its name says that it identifies what the request creates, as `event_id` does and `user_id` does not."""
+    """Returns whether a name identifies what the request creates, as `event_id` does and `user_id` does not."""
     pattern = _OWN_ID.format(noun=re.escape(marking.noun(draft)))
     return draft.call.method == "POST" and bool(re.fullmatch(pattern, " ".join(words_of(value.name))))
 
@@ -130,7 +132,7 @@ def _is_fixed_id(value: Value, draft: Draft) -> bool:
     return bool(random_ids.template(value.text) or (is_named and is_random(value.text)))
 
 
-def _open(draft: Draft) -> list[Value]:
+def _free_values(draft: Draft) -> list[Value]:
     return [
         value
         for value in dict.fromkeys(draft.values())
@@ -139,13 +141,15 @@ def _open(draft: Draft) -> list[Value]:
 
 
 def _names_in_url(draft: Draft) -> list[Value]:
-    """A PUT names what it makes at the end of its path. A query may, too."""
+    """Returns the values that may name what is created: the end of a PUT's path, or a name in the query."""
     is_put = draft.call.method == "PUT" or Value("body", "_method", "put") in draft.values()
     last = [value for value in draft.values() if value.where == "path" and value.text][-1:] if is_put else []
     named = [
-        v for v in _open(draft) if v.where == "query" and re.fullmatch("title|name|page|slug|key|tag", v.name)
+        v
+        for v in _free_values(draft)
+        if v.where == "query" and re.fullmatch("title|name|page|slug|key|tag", v.name)
     ]
-    return [value for value in (*last, *named) if value in _open(draft) and not value.text.isdecimal()]
+    return [value for value in (*last, *named) if value in _free_values(draft) and not value.text.isdecimal()]
 
 
 def _last_word(name: str) -> str:
@@ -153,7 +157,7 @@ def _last_word(name: str) -> str:
 
 
 def _complaint(reply: Reply) -> str:
-    """Of a page, only its error messages: the form names all fields."""
+    """Returns the text of a refusal. Of a page it takes only the error messages, as the form names all fields."""
     if not reply.page or not reply.form_fields:
         return reply.text[:2000]
     nodes = reply.page.css('[class*="error"], [id*="error"], [class*="invalid"], [role="alert"]')

@@ -12,7 +12,7 @@ from engine.experiment import journeys
 from engine.experiment.journey_reader import MAX_EFFECTS
 from engine.formats.json_object import Json
 from engine.journeys import MAX_NAME, templates
-from engine.journeys.recording.answers.reply import Offer, Reply, varies
+from engine.journeys.recording.answers.reply import Offer, Reply, looks_like_id
 from engine.journeys.recording.effects import search as effect_search
 from engine.journeys.recording.effects.search import source_of
 from engine.journeys.recording.passes import Passes, Played
@@ -34,7 +34,7 @@ class Arrivals(NamedTuple):
 
 
 async def search(document: Json, sender: Passes, good: Sequence[Played]) -> Arrivals:
-    """Also looks at the pages to which the changes have led, and for the ids that they made."""
+    """Finds where the good passes arrived, also on the pages their changes led to, and by the ids they made."""
     script, passes = Script(document), [dict(played.values) for played in good]
     writing = [draft for draft in script.steps if draft.writes]
     if not writing:
@@ -52,7 +52,7 @@ async def search(document: Json, sender: Passes, good: Sequence[Played]) -> Arri
         name = kept.keep(last, "id", made[0].expression, script.drafts).strip("{}")
         for values, offer in zip(passes, made, strict=True):
             values[name] = offer.value
-    pages += _led_to(last, replies[0], passes[0])
+    pages += _redirect_paths(last, replies[0], passes[0])
     journey = journeys.read(script.document() | {"effects": []})
     effects, notes = await effect_search.search(journey, sender.services, passes, pages, sender.reader)
     is_needed = any(effect.get("by") == name or name in templates.names(effect) for effect in effects)
@@ -62,7 +62,7 @@ async def search(document: Json, sender: Passes, good: Sequence[Played]) -> Arri
 
 
 def has_one_id(passes: Sequence[Played], position: int) -> bool:
-    """Whether the answers to that request name the same thing in all passes."""
+    """Returns whether the answers to that request name the same thing in all passes."""
     offers = [_id_in(played.seen.replies[position], [played.values]) for played in passes]
     return all(offers) and len(set(offers)) == 1
 
@@ -72,12 +72,14 @@ def _id_in(reply: Reply, passes: Sequence[templates.Values]) -> Offer | None:
     if path := kept.path_of("id", outer):
         return Offer("id", path, outer[path])
     marks = [values["mark"] for values in passes]
-    in_url = (offer for offer in reply.offers if offer.expression.startswith("url:") and varies(offer.value))
+    in_url = (
+        offer for offer in reply.offers if offer.expression.startswith("url:") and looks_like_id(offer.value)
+    )
     return next((offer for offer in in_url if not any(mark in offer.value.lower() for mark in marks)), None)
 
 
-def _led_to(draft: Draft, reply: Reply, values: templates.Values) -> list[str]:
-    """The path in the last Location, with placeholders for the values of the pass."""
+def _redirect_paths(draft: Draft, reply: Reply, values: templates.Values) -> list[str]:
+    """Returns the path in the last Location, with placeholders for the values of the pass."""
     if not reply.locations or draft.service or draft.to:
         return []
     path = re.sub(r"^\w+://[^/]*", "", urljoin(draft.path, reply.locations[-1]))
@@ -87,8 +89,10 @@ def _led_to(draft: Draft, reply: Reply, values: templates.Values) -> list[str]:
     return [path]
 
 
-def joined(own: Sequence[Json], found: Sequence[Json], *, are_guesses: bool) -> tuple[list[Json], list[Json]]:
-    """The journey's effects that stay, and the new ones. A guess yields to what was found, and lends it its name."""
+def merge_effects(
+    own: Sequence[Json], found: Sequence[Json], *, are_guesses: bool
+) -> tuple[list[Json], list[Json]]:
+    """Returns the journey's effects that stay, and the new ones. A guess yields its place and name to a find."""
     names = {source_of(effect): effect["name"] for effect in own}
     if not are_guesses:
         stay, new = [*own], [effect for effect in found if source_of(effect) not in names]

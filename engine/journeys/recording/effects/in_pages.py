@@ -46,16 +46,16 @@ class PageSearch:
     async def places(self, pages: Sequence[Request]) -> AsyncIterator[Place]:
         requests: dict[tuple[str, str], Request] = {}
         for request in (*pages, *_own_pages(self._journey, self._traces)):
-            if usable := self._usable(request):
+            if usable := self._as_effect_request(request):
                 requests.setdefault((usable.service, usable.url), usable)
         for request in list(requests.values())[:MAX_URLS]:
             is_of_pass = self._of_pass & {*templates.names(request.url)}
             with suppress(Failure, EngineError, ValueError):  # most of these pages are guesses
-                if place := await (self._page_of_pass(request) if is_of_pass else self._list(request)):
+                if place := await (self._page_of_pass(request) if is_of_pass else self._search_list(request)):
                     yield place
 
-    def _usable(self, request: Request) -> Request | None:
-        """The GET with only what an effect can send. A kept value that all passes share is written out."""
+    def _as_effect_request(self, request: Request) -> Request | None:
+        """Returns the GET with only what a data check can send, or None. Values that all passes share are written out."""
         lasting, first = set(self._player.kept_by_setup), self._passes[0]
         shared = {
             name: templates.in_url(first[name]).decode()
@@ -63,7 +63,7 @@ class PageSearch:
             if name in first and name not in {*lasting, *self._of_pass, "uuid"}
             if not templates.is_secret_field(name) and all(p.get(name) == first[name] for p in self._passes)
         }
-        url = templates.filled(request.url, shared)
+        url = templates.fill_placeholders(request.url, shared)
         if request.method != "GET" or {*templates.names(url)} - lasting - self._of_pass:
             return None
         headers = {
@@ -74,7 +74,7 @@ class PageSearch:
         return Request("GET", url, headers, service=request.service, ca=request.ca, verify=request.verify)
 
     async def _get(self, request: Request, values: Values | None = None) -> Response:
-        """Raises Failure unless the status is good."""
+        """Fetches a page as a data check would. Raises Failure unless the status is good."""
         effect = Effect("search", request=request, service=request.service)
         answer = await EffectReader(effect, self._player, Marks.new()).ask(values or {})
         if not 200 <= answer.status < 300:
@@ -82,14 +82,14 @@ class PageSearch:
         return answer
 
     async def _page_of_pass(self, request: Request) -> Place | None:
-        """The page of a pass that was never played must differ: a search page repeats any word."""
+        """Returns the place if the page shows its pass, but not an unplayed one: a search page repeats any word."""
         used = {*templates.names(request.url)}
         answer = await self._get(request, self._passes[0])
         marked = [t for t in self._traces if not t.by and t.values[0] in answer.text.lower()]
         trace = next(iter(marked or [t for t in self._traces if t.by in used]), None)
         if not trace:
             return None
-        unknown = {name: _unknown(self._passes[0].get(name, 0)) for name in used & self._of_pass}
+        unknown = {name: _unused_value(self._passes[0].get(name, 0)) for name in used & self._of_pass}
         with suppress(Failure):
             other = await self._get(request, {**self._passes[0], **unknown})
             if trace.by or any(
@@ -99,7 +99,7 @@ class PageSearch:
         place = _place(request, trace.keys, "shown")
         return replace(place, shows_duplicates=False, is_last_resort=True)
 
-    async def _list(self, request: Request) -> Place | None:
+    async def _search_list(self, request: Request) -> Place | None:
         answer = await self._get(request)
         if html_pages.is_page(answer):
             page = html_pages.parse(answer)
@@ -133,7 +133,7 @@ class PageSearch:
         return None
 
     def _field(self, trace: Trace, rows: list[Any], request: Request) -> str | None:
-        """A short id counts only in a field that is named after what the journey creates, or in its own list."""
+        """Returns the field that has the passes. A short id counts only under a fitting name, or in its own list."""
         found = [(path, value) for row in rows for path, value in cells(row)]
         if not trace.is_distinct:
             is_own = any(
@@ -146,7 +146,7 @@ class PageSearch:
         return trace.best_field((list_paging.json_path_of(path), value) for path, value in found)
 
     def _in_html(self, request: Request, page: LexborHTMLParser, *, is_long: bool = False) -> Place | None:
-        """A page that `is_long` has room for the passes of a run, also without a next page."""
+        """Returns the place if an HTML list shows the passes. One that `is_long` needs no next page."""
         goes_on = bool(list_paging.next_in_page(page, request.url))
         for trace in (trace for trace in self._traces if trace.is_distinct):
             rows = html_rows.Rows(trace.within)
@@ -160,7 +160,7 @@ class PageSearch:
 
 
 def _own_pages(journey: Journey, traces: Sequence[Trace]) -> Iterator[Request]:
-    """The journey's GETs, the list at the URL of each change, and the page below it for each id."""
+    """Yields the journey's GETs, the list at the URL of each change, and the page below it for each id."""
     yield from (step for step in journey.steps if step.method == "GET" and not names_action(step.url))
     for step in journey.steps:
         path = step.url.partition("?")[0]
@@ -171,8 +171,8 @@ def _own_pages(journey: Journey, traces: Sequence[Trace]) -> Iterator[Request]:
             yield from (replace(step, method="GET", url=url) for url in paths)
 
 
-def _unknown(value: Any) -> str | int:
-    """A value of the same form that no pass has."""
+def _unused_value(value: Any) -> str | int:
+    """Returns a value of the same form that no pass has."""
     text = str(value)
     if text.isdecimal():
         return int(text) + 900_000

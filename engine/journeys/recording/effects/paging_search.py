@@ -52,29 +52,29 @@ class Way(NamedTuple):
 
 
 def lists_in(whole: Any) -> dict[str, list[Any]]:
-    """The outermost lists, by their JMESPath."""
+    """Returns the outermost lists in JSON data, by their JMESPath."""
     return {list_paging.json_path_of(path): value for path, value in cells(whole) if isinstance(value, list)}
 
 
 def has_number(url: str, names: Collection[str]) -> bool:
-    """Whether the query has a number under one of these names."""
+    """Returns whether the URL's query has a number under one of these names."""
     return any(name in names for name in _numbers(url))
 
 
 def without_numbers(url: str) -> str:
-    """The same for all pages of a list, whatever their size."""
+    """Returns the URL without its numeric parameters, which is the same for all pages of a list."""
     path, _, query = url.partition("?")
     return f"{path}?{'&'.join(p for p in query.split('&') if p and not _NUMBER.fullmatch(f'?{p}'))}"
 
 
 def _numbers(url: str) -> dict[str, re.Match[str]]:
-    """The numbers in the query by their names. Some are within a value, as in `q=(page:0,page_size:25)`."""
+    """Returns the numbers in the query by name. Some are within a value, as in `q=(page:0,page_size:25)`."""
     found = _NUMBER.finditer(url, url.find("?")) if "?" in url else ()
     return {unquote(number[1]): number for number in found if number[2].isdecimal()}
 
 
 def longest_page(page: LexborHTMLParser, url: str) -> str:
-    """The link by which the HTML list at `url` shows the most entries; "" if it has none that is long enough."""
+    """Returns the link by which the HTML list at `url` shows the most entries, or "" if none is long enough."""
     own_path, own_query = list_paging.place_of("/", url)
     sizes = {}
     for link in page.css("a[href*='=']"):
@@ -83,7 +83,7 @@ def longest_page(page: LexborHTMLParser, url: str) -> str:
         is_same_list = path == own_path and {*pairs} >= {p for p in parse_qsl(own_query) if p[0] not in SIZES}
         for name, value in pairs if is_same_list else ():
             if name in SIZES and re.fullmatch(r"\d{1,4}", value, re.ASCII) and int(value) in LONG_PAGES:
-                sizes[int(value)] = _with(url, name, value)
+                sizes[int(value)] = _with_parameter(url, name, value)
     return sizes[max(sizes)] if sizes else ""
 
 
@@ -109,7 +109,7 @@ class PagingSearch:
         ]
 
     async def _ignore_changing_fields(self) -> None:
-        """A field such as an entry's age differs in each answer. The other fields must still tell the entries apart."""
+        """Ignores fields that differ in each answer, such as an age, if the others still tell entries apart."""
         again = await self._rows_at(self._url)
         pairs = zip(self._rows, again, strict=False) if isinstance(again, list) else ()
         both = [(a, b) for a, b in pairs if isinstance(a, dict) and isinstance(b, dict)]
@@ -121,23 +121,23 @@ class PagingSearch:
             self._changing = set()
 
     async def way(self) -> Way | None:
-        """Returns None where the list shows no paging."""
+        """Tries out how the list is paged, and returns the way to read all of it, or None if it shows no paging."""
         await self._ignore_changing_fields()
-        if way := await self._after(self._url, self._first):
+        if way := await self._try_link_or_cursor(self._url, self._first):
             return way
         if len(self._rows) < 2:
-            return await self._by_number(self._url, None)
+            return await self._try_paging_by_number(self._url, None)
         own = [name for name in _numbers(self._url) if not name.lower().endswith("id")]
         async for name in self._names(self._url, own, SIZES, "1"):
-            small = _with(self._url, name, "1")
+            small = _with_parameter(self._url, name, "1")
             if (answer := await self._ask(small)) and self._list(answer.body) == self._rows[:1]:
                 return (
-                    await self._after(small, answer)
-                    or await self._by_number(small, self._rows[1:2])
-                    or await self._after_id(small)
-                    or await self._whole(name)
+                    await self._try_link_or_cursor(small, answer)
+                    or await self._try_paging_by_number(small, self._rows[1:2])
+                    or await self._try_paging_by_id(small)
+                    or await self._try_one_long_page(name)
                 )
-        return await self._by_number(self._url, None) or await self._after_id(self._url)
+        return await self._try_paging_by_number(self._url, None) or await self._try_paging_by_id(self._url)
 
     async def _names(
         self, url: str, own: Sequence[str], usual: Sequence[str], value: str
@@ -147,30 +147,30 @@ class PagingSearch:
             yield name
         others, with_all = [name for name in usual if name not in own], url
         for name in others:
-            with_all = _with(with_all, name, value)
+            with_all = _with_parameter(with_all, name, value)
         if await self._rows_at(with_all) != await self._rows_at(url):
             for name in others:
                 yield name
 
-    async def _after_id(self, url: str) -> Way | None:
-        """By the id of the last entry. A server whose next page begins with that entry again is left out."""
+    async def _try_paging_by_id(self, url: str) -> Way | None:
+        """Tries paging by the last entry's id. A server whose next page repeats that entry is left out."""
         if not isinstance(first := self._rows[0], dict) or type(first.get("id")) not in (str, int):
             return None
         value = templates.in_url(first["id"]).decode()
         async for name in self._names(url, (), AFTER_IDS, value):
-            rows = await self._rows_at(_with(url, name, value))
+            rows = await self._rows_at(_with_parameter(url, name, value))
             if (
                 rows
                 and rows[0] == self._rows[1]
-                and await self._rows_at(_with(self._url, name, "")) == self._rows
+                and await self._rows_at(_with_parameter(self._url, name, "")) == self._rows
             ):
-                return Way(_with(self._url, name, "{next}"), f"{self._path}[-1].id")
+                return Way(_with_parameter(self._url, name, "{next}"), f"{self._path}[-1].id")
         return None
 
-    async def _whole(self, size: str) -> Way | None:
-        """By one long page. A run notices where the server allows less."""
+    async def _try_one_long_page(self, size: str) -> Way | None:
+        """Tries to get the whole list as one long page. A run notices if the server allows less."""
         for entries in WHOLE_LISTS:
-            rows = await self._rows_at(url := _with(self._url, size, str(entries)))
+            rows = await self._rows_at(url := _with_parameter(self._url, size, str(entries)))
             if rows and len(rows) >= len(self._rows) and len(rows) not in FULL_SIZES:
                 return Way(url)
         return None
@@ -185,8 +185,8 @@ class PagingSearch:
         answer = await self._ask(url)
         return answer and (self._list(answer.body) or [])
 
-    async def _after(self, url: str, answer: Response) -> Way | None:
-        """By the link or the cursor in the answer to `url`."""
+    async def _try_link_or_cursor(self, url: str, answer: Response) -> Way | None:
+        """Tries paging by the link or the cursor in the answer to `url`."""
         if list_paging.next_in_header(answer) or list_paging.next_in_body(answer):
             return Way(self._url)
         shown = self._list(answer.body)
@@ -198,35 +198,35 @@ class PagingSearch:
                 return Way(self._url, field)
             own = re.sub(r"(?i)^next_?(.)", lambda found: found[1].lower(), path[-1])
             for name in dict.fromkeys((own, path[-1], *CURSORS)):
-                rows = await self._rows_at(_with(url, name, templates.in_url(value).decode()))
+                rows = await self._rows_at(_with_parameter(url, name, templates.in_url(value).decode()))
                 if rows and rows[0] not in shown:
                     if name in list_paging.PAGE_NAMES and str(value).isdecimal():
-                        return Way(_with(self._url, name, "{page}"))
-                    if await self._rows_at(_with(self._url, name, "")) == self._rows:
-                        return Way(_with(self._url, name, "{next}"), field)
+                        return Way(_with_parameter(self._url, name, "{page}"))
+                    if await self._rows_at(_with_parameter(self._url, name, "")) == self._rows:
+                        return Way(_with_parameter(self._url, name, "{next}"), field)
         return None
 
-    async def _by_number(self, url: str, second: list[Any] | None) -> Way | None:
-        """`second` is the second page of `url`, where that is known."""
+    async def _try_paging_by_number(self, url: str, second: list[Any] | None) -> Way | None:
+        """Tries paging by an offset or a page number. `second` is the second page of `url`, if known."""
         numbers = {name: int(number[2]) for name, number in _numbers(self._url).items()}
         pages = [n for n in numbers if numbers[n] <= 1 and (n in list_paging.PAGE_NAMES or _PAGE.search(n))]
         offsets = [n for n in numbers if not numbers[n] and n not in list_paging.PAGE_NAMES]
         async for name in self._names(url, offsets, OFFSETS, "1"):
-            rows = await self._rows_at(_with(self._url, name, "1"))
+            rows = await self._rows_at(_with_parameter(self._url, name, "1"))
             if rows and len(self._rows) > 1 and rows[0] == self._rows[1] != self._rows[0]:
-                return Way(_with(self._url, name, "{offset}"))
+                return Way(_with_parameter(self._url, name, "{offset}"))
         async for name in self._names(url, pages, list_paging.PAGE_NAMES, "2"):
-            rows = await self._rows_at(_with(url, name, "2"))
+            rows = await self._rows_at(_with_parameter(url, name, "2"))
             if rows and rows[0] == self._rows[0] and not has_number(self._url, [name]):
                 continue  # the server ignores that name
-            starts = [await self._rows_at(_with(url, name, number)) for number in "10"]
+            starts = [await self._rows_at(_with_parameter(url, name, number)) for number in "10"]
             if self._rows[: len(second or self._rows)] in starts:
-                return Way(_with(self._url, name, "{page}"))
+                return Way(_with_parameter(self._url, name, "{page}"))
         return None
 
 
-def _with(url: str, name: str, value: str) -> str:
-    """The URL with that value of its query set."""
+def _with_parameter(url: str, name: str, value: str) -> str:
+    """Returns the URL with this parameter of its query set to the value."""
     if number := _numbers(url).get(name):
         return f"{url[: number.start(2)]}{value}{url[number.end(2) :]}"
     path, _, query = url.partition("?")

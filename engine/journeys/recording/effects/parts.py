@@ -48,7 +48,7 @@ class Trace:
 
     @property
     def keys(self) -> Json:
-        """Of an effect."""
+        """Returns the keys with which an effect finds passes by this trace."""
         return {"by": self.by} if self.by else {}
 
     def within(self, value: Any) -> set[str]:
@@ -73,7 +73,7 @@ class Trace:
 
 
 def traces(journey: Journey, passes: Sequence[Values]) -> list[Trace]:
-    """The marks first. An id is a value that differs in each pass, and was kept from a change or after one."""
+    """Returns what can stand for each pass: marks first, then ids kept from a change that differ in each pass."""
     marks, found = tuple(str(values["mark"]) for values in passes), []
     if journey.sends("mark"):
         found.append(Trace(marks))
@@ -90,7 +90,7 @@ def traces(journey: Journey, passes: Sequence[Values]) -> list[Trace]:
 
 
 def why_not_lasting(name: str) -> str:
-    """Such stores may drop an entry, or get it late, without any harm."""
+    """Returns why a store of this name, such as a cache, may drop or delay an entry without harm, or ""."""
     kinds = (kind for kind, pattern in _NOT_LASTING.items() if re.search(pattern, words(name)))
     return next((f"it seems to be {kind}" for kind in kinds), "")
 

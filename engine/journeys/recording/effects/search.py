@@ -26,7 +26,7 @@ from engine.journeys.recording.effects.paging_search import without_numbers
 from engine.journeys.recording.effects.parts import Place, Trace, traces
 from engine.journeys.sending import Failure, User
 from engine.journeys.templates import Values
-from engine.records.causes import reworded
+from engine.records.causes import with_same_cause
 from engine.stores import load_part
 from engine.target import Target
 from engine.target.clients import refuse_forbidden
@@ -84,11 +84,11 @@ class _Search:
         places = [place for some in found for place in some]
         if any("service" in place.effect for place in places):
             await asyncio.sleep(SETTLING)
-        verified = [place for place in await asyncio.gather(*map(self._verified, places)) if place]
+        verified = [place for place in await asyncio.gather(*map(self._verify_place, places)) if place]
         return self._documents(verified), self._notes
 
     def _in_store(self, service: Target) -> AsyncIterator[Place] | None:
-        """Short ids are not looked for in stores, where each table has the numbers 1, 2 and 3."""
+        """Starts the search in a store. Short ids are left out, since each table has the numbers 1, 2 and 3."""
         store = load_part(service.kind, "data_search")
         distinct = [trace for trace in self._traces if trace.is_distinct]
         if not (store and distinct):
@@ -113,7 +113,7 @@ class _Search:
             self._notes.append(f"Can't search {source} for test data: {why.rstrip('.')}.")
         return found
 
-    async def _verified(self, place: Place) -> Place | None:
+    async def _verify_place(self, place: Place) -> Place | None:
         """Reads the place as a run would. Returns it with its `times`, or with the reason to leave it out."""
         if place.why_not:
             return place
@@ -132,7 +132,7 @@ class _Search:
         return replace(place, effect=place.effect | {"times": times})
 
     async def _counts(self, document: Json) -> list[int]:
-        """How often the effect lists each pass."""
+        """Returns how often the effect lists each pass."""
         effect = _effect(document)
         marks = [str(values["mark"]) for values in self._passes]
         listed = {
@@ -142,7 +142,7 @@ class _Search:
         return [listed[mark[:10]].count(int(mark[10:], 16)) for mark in marks]
 
     def _documents(self, places: Sequence[Place]) -> list[Json]:
-        """Those that show duplicates come first."""
+        """Chooses and names the effects to propose, those that show duplicates first, and notes the others."""
         own = [effect.to_dict() for effect in self._journey.effects]
         good = [place for place in places if not place.why_not]
         good.sort(key=lambda place: (place.is_last_resort, place.effect["times"] != ONCE))
@@ -160,7 +160,7 @@ class _Search:
         ]
         room = MAX_EFFECTS - len(own)
         self._notes += [
-            reworded(
+            with_same_cause(
                 p.why_not, f"The test data is also in {p.label}. That place is not checked: {p.why_not}."
             )
             for p in places
@@ -187,19 +187,19 @@ class _Search:
 
 
 def _list_of(place: Place) -> tuple[str, ...]:
-    """The same for one list with pages of different sizes."""
+    """Returns a key that is the same for one list with pages of different sizes."""
     effect = place.effect
     return (without_numbers(effect["get"]), *source_of(effect)) if "get" in effect else (str(effect),)
 
 
 def _is_own(place: Place) -> bool:
-    """Whether it is a store, or a page of the journey's service."""
+    """Returns whether the place is a store, or a page of the journey's service."""
     effect = place.effect
     return "get" not in effect or (effect["get"].startswith("/") and "service" not in effect)
 
 
 def source_of(effect: Json) -> tuple[str, ...]:
-    """The same for two effects that read one place."""
+    """Returns a key that is the same for two effects that read one place."""
     keys = ("service", *store_labels())
     return str(effect.get("get", "")).partition("?")[0], *(str(effect.get(key, "")) for key in keys)
 
@@ -227,7 +227,7 @@ def _effect(document: Json) -> Effect:
 
 
 def _requests(journey: Journey, pages: Sequence[str | Json]) -> list[Request]:
-    """Leaves out a page that reads a secret of this host, unless the journey may read it already."""
+    """Returns the pages as requests, without those that read a secret which the journey may not read."""
     documents = [{"get": page} if isinstance(page, str) else page for page in pages]
     allowed = {*templates.references([request.sent for request in journey.requests])}
     requests = (_request(document) for document in documents if "get" in document)

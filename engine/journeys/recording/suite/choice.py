@@ -36,9 +36,9 @@ class Suggestions(NamedTuple):
 
 
 def suggest(document: Json) -> Suggestions:
-    """Sends nothing. Raises BadInput."""
+    """Returns the journeys that a recording of tests suggests. It sends nothing. Raises BadInput."""
     recorded = exchanges.read(document)
-    harms = {exchange: why for exchange in recorded if (why := harm.of(exchange))}
+    harms = {exchange: why for exchange in recorded if (why := harm.find_harm(exchange))}
     accounts = _Accounts(recorded, harms)
     candidates = [
         _Candidate(visit, _with_logins(_with_needs(_repeatable(visit, harms), harms), accounts))
@@ -50,29 +50,31 @@ def suggest(document: Json) -> Suggestions:
         usable += [one for one in calm if one.actions and one.expects_error]
     chosen, notes = _distinct([one for one in usable if one.steps]), []
     if left := [one.source for one in candidates if one.disturbs]:
-        notes.append(f"Left out the tests that fail or get an error: {_some(left)}.")
+        notes.append(f"Left out the tests that fail or get an error: {_name_first_few(left)}.")
     if left := [one.source for one in calm if one not in usable]:
-        notes.append(f"Left out the tests that end with a refused request: {_some(left)}.")
+        notes.append(f"Left out the tests that end with a refused request: {_name_first_few(left)}.")
     for why in dict.fromkeys(harms.values()):
         if shapes := [
             one.shape
             for one, its in harms.items()
             if its == why and (one.recorded.writes or why != harm.CLEANS_UP)
         ]:
-            notes.append(f"Left out the requests that {why}: {_some(shapes)}.")
+            notes.append(f"Left out the requests that {why}: {_name_first_few(shapes)}.")
     if spare := [one.source for one in chosen[MAX_TRIED:]]:
-        notes.append(f"Not tried: {_some(spare)}. Run only the tests that you want to turn into journeys.")
+        notes.append(
+            f"Not tried: {_name_first_few(spare)}. Run only the tests that you want to turn into journeys."
+        )
     return Suggestions([Suggestion(one.paste(), one.source) for one in chosen[:MAX_TRIED]], notes)
 
 
-def _some(texts: Iterable[str]) -> str:
+def _name_first_few(texts: Iterable[str]) -> str:
     listed = list(dict.fromkeys(texts))
     named, others = ", ".join(listed[:MAX_NAMED]), listed[MAX_NAMED:]
     return f"{named} and {len(others):,} more" if others else named
 
 
 def _visits(recorded: Sequence[Exchange]) -> list[Visit]:
-    """Without the names of tests, a visit is of one client and one session, and ends before an action is repeated."""
+    """Groups the requests by test. Without test names, a visit is one client's session until an action repeats."""
     latest: dict[tuple[str, Exchange | None], Visit] = {}
     visit_of: dict[Exchange, Visit] = {}
     sessions = {exchange.session for exchange in recorded}
@@ -110,7 +112,7 @@ class _Accounts:
         self._last_end = max((one.number for one in harms if harm.may_end_account(one)), default=-1)
 
     def sign_up_of(self, login: Exchange) -> Exchange | None:
-        """`login` may also be any request with a Basic login."""
+        """Returns the request that created the account of a login, or of any request with a Basic login."""
         draft = login.recorded.draft
         name, password = logins.basic_login(draft) or ("", "")
         passwords = [password, *(value.text for value in draft.passwords if login.is_login)]
@@ -125,7 +127,7 @@ class _Accounts:
 
 
 def _repeatable(visit: Visit, harms: dict[Exchange, str]) -> list[Exchange]:
-    """Each harmless action of the visit once, with what it reads, but not what it reads to see a removal."""
+    """Returns each harmless action of the visit once, with its reads, but not those that check a removal."""
     kept: list[Exchange] = []
     done, read, is_removed = set[object](), dict[str, str](), False
     for one in visit:
@@ -157,14 +159,14 @@ def _repeatable(visit: Visit, harms: dict[Exchange, str]) -> list[Exchange]:
 
 
 def _variant(action: Exchange) -> object:
-    """The same for the rounds of a loop, but not for another user, other fields, or another change of a thing."""
+    """Returns a key that is equal for the rounds of a loop, but not for another user, fields or change."""
     call, is_change = action.recorded.call, action.recorded.call.method != "POST" and not action.creates
     fields = frozenset(value.name for value in action.recorded.values if value.where == "body")
     return action.shape, call.header("authorization"), (call.body,) if is_change else fields
 
 
 def _with_needs(chosen: Sequence[Exchange], harms: dict[Exchange, str]) -> list[Exchange]:
-    """With the requests of any test that gave them a session, a token or a thing."""
+    """Adds the requests of any test that gave the chosen ones a session, a token or a thing."""
     kept = list(chosen)
     for one in kept:  # it grows meanwhile
         before = [other for other in kept if other.number < one.number]
@@ -176,7 +178,7 @@ def _with_needs(chosen: Sequence[Exchange], harms: dict[Exchange, str]) -> list[
 
 
 def _with_logins(kept: list[Exchange], accounts: _Accounts) -> list[Exchange]:
-    """Each login once, after the sign-up of its account if that may be gone."""
+    """Keeps each login once, and adds the sign-up of its account if that may be gone."""
     firsts = {(one.shape, frozenset(one.texts)): one for one in kept[::-1] if one.is_login}
     kept = [one for one in kept if not one.is_login or one in firsts.values()]
     sign_ups = dict.fromkeys(filter(None, map(accounts.sign_up_of, kept)))
@@ -205,31 +207,31 @@ class _Candidate:
 
     @property
     def disturbs(self) -> bool:
-        """Whether it failed, or the application failed or defended itself, as its other requests may cause."""
+        """Returns whether the test failed, or the application failed or defended itself during it."""
         statuses = {one.recorded.reply.status for one in self.visit if one.phase != exchanges.TEARDOWN}
         has_failed = any(one.phase == exchanges.FAILED for one in self.visit)
         return has_failed or any(status >= 500 or status in (423, 429) for status in statuses)
 
     @cached_property
     def expects_error(self) -> bool:
-        """Whether a test has a refusal after its last good action. Its other requests then only prepare that."""
+        """Returns whether the test has a refusal after its last good action, which its requests only prepare."""
         for one in reversed(self.visit):
             if one.test and one.phase != exchanges.TEARDOWN and one.is_refused:
                 if one.recorded.writes or one.recorded.reply.status != 404:
                     return True
-            elif one.is_action and not one.is_refused and not harm.of(one):
+            elif one.is_action and not one.is_refused and not harm.find_harm(one):
                 break
         return False
 
     @property
     def source(self) -> str:
-        """Without the parameters of a test, which may be secrets."""
+        """Returns the test's name without its parameters, which may be secrets, or else its actions."""
         test = re.sub(r"\[.*", "", self.visit[0].test, flags=re.DOTALL)
         return test or " then ".join(self.actions[:MAX_NAMED]) or (self.steps or self.visit)[0].shape
 
     @property
     def merit(self) -> tuple[bool, bool, bool]:
-        """The best has its actions as its subject, needs nothing left out, and looks at the result."""
+        """Returns a sort key. The best tests its own actions, needs nothing left out, and looks at the result."""
         last = next((one for one in reversed(self.steps) if one.is_action), None)
         is_subject = last in self.visit and last.phase != exchanges.SETUP if last else False
         is_whole = all(
@@ -239,7 +241,7 @@ class _Candidate:
         return is_subject, is_whole, looks
 
     def continues(self, other: "_Candidate") -> bool:
-        """Whether it has the other's actions and more, which no id links to them, as a checkout to its cart."""
+        """Returns whether it has the other's actions and more that no id links to them, as a checkout to its cart."""
         more = [one for one in self.steps if one.is_action and one.shape not in other.actions]
         is_linked = any(maker.shape in other.actions for one in more for maker in one.makers.values())
         makes_first = any(
@@ -251,7 +253,7 @@ class _Candidate:
         return {*other.actions} < {*self.actions} and (makes_first or not is_linked)
 
     def paste(self) -> Paste:
-        """A name that a test has chosen for a new thing differs in each pass, unless other things go into it."""
+        """Returns the requests as a paste. A new thing's name differs in each pass, unless others go into it."""
         paste = har.paste_of([replace(one.recorded) for one in self.kept])
         paths = [one.recorded.draft.resource for one in self.steps if one.is_action]
         names = {
@@ -268,7 +270,7 @@ def _is_login_page(exchange: Exchange) -> bool:
 
 
 def _distinct(candidates: Sequence[_Candidate]) -> list[_Candidate]:
-    """Actions that the most tests perform come first. Reading has the last place that is sure to be tried."""
+    """Returns the best candidate for each set of actions, the most common first, and one that only reads."""
     alike = defaultdict[frozenset[str], list[_Candidate]](list)
     for one in candidates:
         alike[frozenset(one.actions)].append(one)

@@ -15,7 +15,7 @@ from engine.journeys.recording import logins
 from engine.journeys.recording.answers import likeness, noise
 from engine.journeys.recording.answers.noise import Recorded
 from engine.journeys.recording.answers.recorded import texts_in
-from engine.journeys.recording.answers.reply import NEAR, is_random, varies
+from engine.journeys.recording.answers.reply import NEAR, is_random, looks_like_id
 
 CREATOR = "chaosboard record of tests"
 SETUP, TEARDOWN, FAILED = "setup", "teardown", "failed"  # phases; pytest names the first two
@@ -61,13 +61,13 @@ class Exchange:
 
     @cached_property
     def route(self) -> list[str]:
-        """The parts of its path, with `*` for each that names a thing."""
+        """Returns the parts of the path, with `*` for each that names a thing."""
         own = {*self.makers, *self.parts[-1:] * self.creates}
-        return ["*" if part in own or varies(part.text) else part.text for part in self.parts]
+        return ["*" if part in own or looks_like_id(part.text) else part.text for part in self.parts]
 
     @cached_property
     def operation(self) -> str:
-        """What it asks for, where its path does not say so."""
+        """Returns the GraphQL field or remote method that the request asks for, or ""."""
         texts = {value.name: value.text for value in self.recorded.values if value.where in ("body", "query")}
         if self.recorded.draft.operation and (
             first := re.search(r"\{\s*(?:\w+\s*:\s*)?(\w+)", texts.get("query", ""))
@@ -79,7 +79,7 @@ class Exchange:
 
     @cached_property
     def shape(self) -> str:
-        """`PUT /notes/*`: the same for all requests that do the same."""
+        """Returns a text such as `PUT /notes/*`, which is equal for all requests that do the same."""
         call = self.recorded.call
         return f"{call.method} {call.masked('/' + '/'.join(self.route))} {self.operation}".strip()
 
@@ -89,7 +89,7 @@ class Exchange:
 
     @cached_property
     def texts(self) -> set[str]:
-        """Those of its body that a person could have entered."""
+        """Returns the texts in the body that a person could have entered."""
         draft, values = self.recorded.draft, self.recorded.values
         return {
             v.text
@@ -100,14 +100,14 @@ class Exchange:
 
 def is_of_tests(data: Any) -> bool:
     return (
-        har.is_one(data)
+        har.is_own_format(data)
         and isinstance(creator := data["log"].get("creator"), dict)
         and creator.get("name") == CREATOR
     )
 
 
 def read(document: Json) -> list[Exchange]:
-    """Without static assets, and with each redirect as one exchange. Raises BadInput."""
+    """Reads a recording's requests, without static assets and with redirects joined. Raises BadInput."""
     entries = [(entry, one) for entry, one in har.entries_of(document) if one.skipped in ("", noise.FAILED)]
     found = [
         Exchange(one, number, str(entry.get("_test", "")), str(entry.get("_phase", "")))
@@ -132,7 +132,7 @@ def read(document: Json) -> list[Exchange]:
 
 
 def _own_connections(entries: Sequence[Json]) -> list[str]:
-    """The connection of each entry, if others were in use at the same time, as by the users of k6. Else ""."""
+    """Returns each entry's connection if others were in use at the same time, as with k6's users, else ""."""
     spans: dict[str, tuple[int, int]] = {}
     for i, entry in enumerate(entries):
         name = str(entry.get("connection", ""))
@@ -157,7 +157,7 @@ def _is_refused(exchange: Exchange, before: Sequence[Exchange]) -> bool:
 
 
 def _kind(name: str) -> str:
-    """`order` for `orders` and for `order_id`."""
+    """Returns the noun in a name: `order` for `orders` and for `order_id`."""
     return marking.singular("".join(word for word in words_of(name) if word not in (*_IDS, "ids")))
 
 
@@ -175,11 +175,11 @@ class _Sources:
         cookies = [(name, text) for name, _, text in pairs if text]
         sessions = [self._sessions[cookie] for cookie in cookies if cookie in self._sessions]
         is_creating = recorded.call.method == "POST" and recorded.reply.status == 201
-        for value in filter(kept.is_open, recorded.values):
+        for value in filter(kept.may_come_from_answer, recorded.values):
             may_name = value.where != "header" and not (
                 is_creating and value.where == "body" and value.name in _NAMES
             )
-            if may_name and (maker := self._maker(exchange, value) or _linked(value, before)):
+            if may_name and (maker := self._maker(exchange, value) or _find_creating_form(value, before)):
                 exchange.makers[value] = maker
                 continue
             given = {text: self._given[text] for text in texts_in(value) if text in self._given}
@@ -235,7 +235,7 @@ class _Sources:
 
 
 def _made_by(exchange: Exchange) -> Iterator[tuple[str, str]]:
-    """The kind and id of what a request has created. Its answer may name older things too, such as its author."""
+    """Yields the kind and id of what a request created. Its answer may name older things too, such as its author."""
     recorded = exchange.recorded
     if exchange.creates:
         yield _kind(exchange.parts[-1].name), exchange.parts[-1].text
@@ -247,7 +247,7 @@ def _made_by(exchange: Exchange) -> Iterator[tuple[str, str]]:
     for offer in recorded.reply.offers:
         words = [word for word in words_of(offer.expression) if word not in _WRAPPERS]
         if offer.expression.startswith("url:"):
-            if varies(offer.value) and offer.value not in in_path:
+            if looks_like_id(offer.value) and offer.value not in in_path:
                 own.append((_kind(offer.name), offer.value))
         elif {*words[-1:]} & {*_IDS} and not re.search(r"[\[:]", offer.expression):
             kind = _kind(" ".join(words))
@@ -263,9 +263,9 @@ def _made_by(exchange: Exchange) -> Iterator[tuple[str, str]]:
     )
 
 
-def _linked(value: Value, before: Sequence[Exchange]) -> Exchange | None:
-    """The form after which a page first had a link with this id, beside a text of that form."""
-    if value.where != "path" or not varies(value.text):
+def _find_creating_form(value: Value, before: Sequence[Exchange]) -> Exchange | None:
+    """Returns the form after which a page first had a link with this id, beside a text of that form."""
+    if value.where != "path" or not looks_like_id(value.text):
         return None
     link, form = re.compile(rf"{re.escape(value.name)}/{re.escape(value.text)}(?![\w-])"), None
     for other in before:

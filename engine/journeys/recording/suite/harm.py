@@ -40,8 +40,8 @@ _OF_A_SESSION = {"cart", "basket", "checkout"}
 _OF_AN_ACCOUNT = {"user", "users", "account", "accounts", "me", "password", "profile", "customers", "members"}
 
 
-def of(exchange: Exchange) -> str:
-    """What the request does that must not be repeated; "" if it may be."""
+def find_harm(exchange: Exchange) -> str:
+    """Returns what the request does that must not be repeated, or "" if it may be."""
     recorded, words = exchange.recorded, _words(exchange)
     if not recorded.writes:  # a link may do it too
         names = [*exchange.route[-2:], exchange.operation]
@@ -62,8 +62,8 @@ def of(exchange: Exchange) -> str:
 
 
 def may_end_account(exchange: Exchange) -> bool:
-    """Whether an account that the tests made may be gone or changed afterwards."""
-    why, words = of(exchange), _words(exchange)
+    """Returns whether an account that the tests made may be gone or changed after this request."""
+    why, words = find_harm(exchange), _words(exchange)
     is_of_all = (
         why in (REMOVES, CONTROLS) and exchange.recorded.call.method != "DELETE" and "*" not in exchange.route
     )
@@ -71,7 +71,7 @@ def may_end_account(exchange: Exchange) -> bool:
 
 
 def _words(exchange: Exchange) -> set[str]:
-    """Also `logout` for `log-out`."""
+    """Returns the words of the request's route and operation, also joined, as `logout` for `log-out`."""
     names = [words_of(name) for name in (*exchange.route, exchange.operation)]
     return {*(word for words in names for word in (*words, "".join(words)))}
 
@@ -89,7 +89,7 @@ def _changes_password(exchange: Exchange, words: set[str]) -> bool:
 
 
 def _changes(exchange: Exchange, words: set[str]) -> bool:
-    """Whether it changes a thing that exists, and adds none."""
+    """Returns whether the request changes a thing that exists, and adds none."""
     if exchange.recorded.call.method in ("PUT", "PATCH"):
         return not exchange.creates
     last = {word for name in (*exchange.route[-2:], exchange.operation) for word in words_of(name)}
@@ -100,7 +100,7 @@ def _changes(exchange: Exchange, words: set[str]) -> bool:
 
 
 def _is_own(exchange: Exchange, words: set[str]) -> bool:
-    """The last id of its path counts, or else one of its fields. An account is not its own: a login may need it."""
+    """Returns whether the tests created what the request changes. An account never counts: a login may need it."""
     ids = [part for part, shown in zip(exchange.parts, exchange.route, strict=True) if shown == "*"]
     ids = [part for part in ids if part in exchange.makers or not _VERSION.fullmatch(part.text)]
     named = ids[-1:] or [value for value in exchange.makers if words_of(value.name)[-1:] == ["id"]]

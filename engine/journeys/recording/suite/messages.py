@@ -87,7 +87,7 @@ class Conversation:
                 return
 
     def unanswered(self) -> str:
-        """The next request to be answered, as `GET /notes`. "" if there is none, or if it asks for another protocol."""
+        """Returns the next request to be answered, as `GET /notes`, or "" for none or a protocol upgrade."""
         request = self._waiting[0] if self._waiting else None
         if request is None or not isinstance(request.head, h11.Request) or request.header(b"upgrade"):
             return ""
@@ -136,7 +136,7 @@ class Conversation:
 
 
 def _parser(role: type[h11.CLIENT] | type[h11.SERVER]) -> h11.Connection:
-    """For one message."""
+    """Returns a new HTTP parser, which serves for one message."""
     return h11.Connection(role, MAX_HEAD)
 
 

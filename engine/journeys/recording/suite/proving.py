@@ -22,14 +22,17 @@ def prove(
     stores: Sequence[Target],
     tell: Callable[[str], object],
 ) -> tuple[Journeys, Behind]:
-    """Returns the first one with its error if none works. `Behind` has what any of them has called."""
+    """Plays the suggested journeys, and returns those that work with all that they called.
+
+    If none works, it returns the first one with its error.
+    """
     tried: Journeys = []
     behind, notes = Behind([page.service, *stores]), list[str]()
     for paste, source in suggestions:
         if sum(not played.error for played, _ in tried) == MAX_JOURNEYS:
             notes.append(f"Not tried: {source}. Run only the tests that you want to turn into journeys.")
             continue
-        learning = survey.learning(behind.services[0], behind.services[1:])
+        learning = survey.learn_calls(behind.services[0], behind.services[1:])
         earlier, about = behind.outside, source and f" of {source}"
         played, behind = survey.play(page, paste, stores, learning, partial(_tell_of, tell, about))
         for name, addresses in earlier.items():
@@ -43,11 +46,10 @@ def prove(
     if sent := sum(played.sent for played, _ in tried):
         notes.append(replay.sent_note(sent))
     last, source = kept[-1]
-    return named([*kept[:-1], (last._replace(notes=(*last.notes, *notes)), source)]), behind
+    return give_distinct_names([*kept[:-1], (last._replace(notes=(*last.notes, *notes)), source)]), behind
 
 
-def named(journeys: Journeys) -> Journeys:
-    """With a different name for each."""
+def give_distinct_names(journeys: Journeys) -> Journeys:
     taken: list[str] = []
     for journey in (played.journey for played, _ in journeys if played.journey):
         writes = [step for step in Script(journey).steps if step.writes]

@@ -33,7 +33,10 @@ PYTEST, WORKER = "PYTEST_CURRENT_TEST", "TEST_WORKER_INDEX"  # pytest and Playwr
 
 
 def main(settings: str, *command: str) -> int:
-    """`settings` is JSON: the `url`, whether to `verify` its certificate, the `file`, and the pipe `lifeline`."""
+    """Runs the command and copies its requests. `settings` is JSON with `url`, `verify`, `file` and `lifeline`.
+
+    `verify` says whether to check the certificate, and `lifeline` is a pipe.
+    """
     given = orjson.loads(settings)
     for name in ("file", "lifeline"):
         os.set_inheritable(given[name], False)
@@ -55,7 +58,7 @@ class _Copier(relay.Relay):
         loop.watch(self._lifeline, lambda mask: self._end(), select.EPOLLIN)
 
     def _end(self) -> None:
-        """The recorder sends a byte when the command has ended. Without it, the recorder was killed."""
+        """Stops copying. If the recorder closed its pipe without a byte, it was killed, so this kills the tests."""
         self._loop.forget(self._lifeline)
         self.is_on = False
         if not os.read(self._lifeline, 1) and sum(map(_kill, psutil.Process().children(recursive=True))):
@@ -68,7 +71,7 @@ class _Copier(relay.Relay):
     def _begin(self, connection: Connection) -> None:
         if self.is_on and self._is_wanted(self._attempt):
             self.tell("connected", "")
-            describe = partial(_described, self._attempt.processes, next(self._numbers))
+            describe = partial(_describe_test, self._attempt.processes, next(self._numbers))
             _Copy(connection, self, Conversation(self.url, describe, self.keep))
         super()._begin(connection)
 
@@ -104,8 +107,8 @@ def _kill(process: psutil.Process) -> bool:
     return False
 
 
-def _described(processes: Sequence[int], connection: int) -> Json:
-    """The outermost process knows the current test: a browser has only the one in which it was started."""
+def _describe_test(processes: Sequence[int], connection: int) -> Json:
+    """Returns a request's HAR fields for its test. The outermost process knows it: a browser's may be old."""
     found = next(filter(None, (live_environment.read(pid, (PYTEST, WORKER)) for pid in processes[::-1])), {})
     test, _, phase = found.get(PYTEST, "").rpartition(" ")
     fields = {
@@ -126,7 +129,7 @@ class _Copy(Tap):
         self._is_read, self._has_sent = True, False
 
     def peek(self) -> None:
-        """No fault holds data back here."""
+        """Does nothing, since no fault holds data back here."""
 
     def sent(self, data: bytes) -> None:
         if data and not self._read(self._conversation.sent, data) and not self._has_sent:

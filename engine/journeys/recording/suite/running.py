@@ -59,7 +59,7 @@ def check(command: Sequence[str]) -> None:
 
 
 def record(command: Sequence[str], service: Target) -> Recording:
-    """Returns when the command ends, which Ctrl-C hastens. Nothing is written to disk. Raises Refused."""
+    """Runs the command until it ends or gets Ctrl-C, and returns its requests from memory. Raises Refused."""
     node = service.nodes[0]
     host = f"[{node.host}]" if ":" in node.host else node.host
     url = f"{'https' if service.connection.tls else 'http'}://{host}:{node.port}"
@@ -74,7 +74,7 @@ def record(command: Sequence[str], service: Target) -> Recording:
     for fact, text in (line.popitem() for line in lines if "request" not in line):
         facts[fact].append(text)
     if not entries:
-        raise _nothing_seen(url, status, facts)
+        raise _no_requests_error(url, status, facts)
     _name_tests(entries, reports)
     notes = {
         f"The command ended with status {status}. Its requests are used anyway.": status,
@@ -84,7 +84,7 @@ def record(command: Sequence[str], service: Target) -> Recording:
         ],
     }
     if facts["malformed"]:
-        notes[" ".join(_malformed(facts["malformed"]))] = True
+        notes[" ".join(_malformed_message(facts["malformed"]))] = True
     creator = {"name": exchanges.CREATOR, "version": VERSION}
     document = {"log": {"version": "1.2", "creator": creator, "entries": entries}}
     return Recording(document, tuple(note for note, applies in notes.items() if applies))
@@ -113,7 +113,7 @@ def _run(command: Sequence[str], settings: Json, tests: str) -> int:
 
 
 def _lines(file: int) -> list[Json]:
-    """Empties the file, which a process that the tests left behind may keep open."""
+    """Reads the file's JSON lines and empties it, since a process that the tests left behind may keep it open."""
     found = []
     for line in os.pread(file, os.fstat(file).st_size, 0).splitlines():
         with suppress(orjson.JSONDecodeError):  # its writer was killed
@@ -123,7 +123,7 @@ def _lines(file: int) -> list[Json]:
 
 
 def _name_tests(entries: Sequence[Json], reports: Sequence[Json]) -> None:
-    """A request belongs to the last test that its worker of Playwright began."""
+    """Labels each request with the last test that its Playwright worker began, and with its phase."""
     for entry in entries:
         worker, at = entry.pop("_worker", None), datetime.fromisoformat(entry["startedDateTime"]).timestamp()
         begun = [report for report in reports if report["worker"] == worker and report["began"] <= at]
@@ -137,20 +137,20 @@ def _name_tests(entries: Sequence[Json], reports: Sequence[Json]) -> None:
                 entry["_phase"] = "call"
 
 
-def _malformed(requests: Sequence[str]) -> tuple[str, str]:
+def _malformed_message(requests: Sequence[str]) -> tuple[str, str]:
     return (
         f"The response to {join(requests[:5])} is not valid HTTP/1.1, so the rest of its connection is not recorded.",
         "Check its headers with `curl -i`.",
     )
 
 
-def _nothing_seen(url: str, status: int, facts: dict[str, list[str]]) -> Refused:
+def _no_requests_error(url: str, status: int, facts: dict[str, list[str]]) -> Refused:
     what = f"The command sent no request to {url}"
     if facts["distrusted"]:
         remedy = f"Let the tests trust SSL_CERT_FILE or ignore certificates, or {INSTEAD}"
         return Refused(f"Can't read the requests to {url}: a certificate was refused.", remedy)
     if facts["malformed"]:
-        return Refused(*_malformed(facts["malformed"]))
+        return Refused(*_malformed_message(facts["malformed"]))
     if facts["connected"]:
         what = f"The command connected to {url}, but got no HTTP/1.1 response."
         return Refused(what, f"Check the scheme that the tests use, or {INSTEAD}")

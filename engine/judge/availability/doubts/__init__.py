@@ -34,6 +34,7 @@ class Doubts:
 
     @classmethod
     def of(cls, run: Recording, judge: Callable[[Recording], Result]) -> "Doubts":
+        """Finds whether an overloaded host puts checks in doubt, and if so analyzes the run at best."""
         notes = (event.data for event in run.events if event.kind == "note")
         if evidence := next((note["ended_by_overload"] for note in notes if "ended_by_overload" in note), ""):
             return cls(None, f"this host was overloaded ({evidence})")
@@ -53,13 +54,14 @@ class Doubts:
         certain = {j.name: j for j in self.best.expectations if j.verdict is Verdict.VIOLATED}
         met = self.marked(met)
         return [
-            self._excused(judgement, certain.get(judgement.name), met)
+            self._excuse_failure(judgement, certain.get(judgement.name), met)
             if judgement.verdict is Verdict.VIOLATED
             else judgement
             for judgement in judgements
         ]
 
-    def _excused(self, seen: Judgement, certain: Judgement | None, met: Result) -> Judgement:
+    def _excuse_failure(self, seen: Judgement, certain: Judgement | None, met: Result) -> Judgement:
+        """Makes a failure inconclusive unless the run fails at best too, and then words it by that best case."""
         if certain is None:
             self._has_excused = True
             measured = END_IN_DOUBT if seen.measured == NOT_RECOVERED else "not tested"
@@ -75,17 +77,17 @@ class Doubts:
         return replace(certain, headline=certain.headline.replace(certain.measured, took, 1), measured=took)
 
     def marked(self, seen: Result) -> Result:
-        """Returns the result with `in_doubt` on each such recovery, and without an impact that is in doubt."""
+        """Returns the result with `in_doubt` on each doubtful recovery, and without an impact that is in doubt."""
         if (best := self.best) is None:
             return replace(seen, doubt=self.reason)
         probes = {own.probe: own for own in best.probes}
         nodes = {(own.service, own.node): own for own in best.nodes}
         marked = replace(
             seen,
-            recovery=_compared(seen.recovery, probes.get(seen.recovery.probe)),
-            services=tuple(_compared(own, probes[own.probe]) for own in seen.services),
-            probes=tuple(_compared(own, probes[own.probe]) for own in seen.probes),
-            nodes=tuple(_compared(own, nodes.get((own.service, own.node))) for own in seen.nodes),
+            recovery=_mark_if_in_doubt(seen.recovery, probes.get(seen.recovery.probe)),
+            services=tuple(_mark_if_in_doubt(own, probes[own.probe]) for own in seen.services),
+            probes=tuple(_mark_if_in_doubt(own, probes[own.probe]) for own in seen.probes),
+            nodes=tuple(_mark_if_in_doubt(own, nodes.get((own.service, own.node))) for own in seen.nodes),
             journeys=tuple(map(_journey, seen.journeys, best.journeys)),
             stopped=best.stopped,
         )
@@ -94,7 +96,7 @@ class Doubts:
 
 
 def hidden_failure(run: Recording, judge: Callable[[Recording], Result]) -> Judgement | None:
-    """For a run that has met its limits. Returns why it can't pass, if its gaps may hide a failure."""
+    """Returns why a run that met its limits can't pass, if its gaps may hide a failure. Otherwise None."""
     worst = WorstCase(run.directory, run.experiment, run.target, run.events, run.watched)
     if not (run.faults and worst.long_gaps) or judge(worst).verdict is Verdict.HELD:
         return None
@@ -121,14 +123,15 @@ def with_bound(judgement: Judgement, met: Result) -> Judgement:
 
 
 def _is_in_doubt(judgement: Judgement, met: Result) -> bool:
-    """Whether that holds for the recovery of what the judgement is about."""
+    """Returns whether the recovery of the judgement's subject is in doubt."""
     if judgement.name in _users.LIMITS:
         return met.user_recovery.in_doubt
     subject = judgement.name.rpartition(": ")[0]
     return any(own.in_doubt and subject == (own.probe if own.journey else own.service) for own in met.probes)
 
 
-def _compared(seen: Recovery, best: Recovery | None) -> Recovery:
+def _mark_if_in_doubt(seen: Recovery, best: Recovery | None) -> Recovery:
+    """Marks a recovery as in doubt if it differs from the one at best, whose time is then its lower bound."""
     best = best or Recovery()
     took, at_best = seen.time_to_recover_from_injected, best.time_to_recover_from_injected
     if took is None or at_best is None:
@@ -141,7 +144,7 @@ def _compared(seen: Recovery, best: Recovery | None) -> Recovery:
 def _with_users(seen: Result, best: Result) -> Result:
     if not seen.users or not best.users:
         return seen
-    users = replace(seen.users, recovery=_compared(seen.users.recovery, best.users.recovery))
+    users = replace(seen.users, recovery=_mark_if_in_doubt(seen.users.recovery, best.users.recovery))
     if seen.impact in (best.impact, "unaffected") or not seen.impact:
         return replace(seen, users=users)
     if {seen.impact, best.impact} == FAILING:

@@ -18,7 +18,7 @@ from engine.judge.availability.during_faults import Period, period_of
 from engine.judge.availability.readings import Flags, Integers, Readings, readings, sort_by_time
 from engine.judge.availability.workload_flow import MIN_PAUSE
 from engine.judge.recording import Recording
-from engine.judge.users.impact import merged
+from engine.judge.users.impact import merge_periods
 from engine.records.samples import OVERLOADS_FILE, LineTail, Samples, Status
 from engine.runtime.clock import NS
 
@@ -37,14 +37,16 @@ class Assumed(Recording, ABC):
     def samples(self) -> Samples:
         real, states = super().samples, self.experiment.steady_state
         lanes = [
-            self._assumed(real[(real["probe"] == probe) & (real["node"] == node)], states[probe].every)
+            self._apply_assumption(
+                real[(real["probe"] == probe) & (real["node"] == node)], states[probe].every
+            )
             for probe, node in np.unique(real[["probe", "node"]]).tolist()
         ]
         return np.concatenate([real[:0], *lanes])
 
     @abstractmethod
-    def _assumed(self, checks: Samples, every: float) -> Samples:
-        """`checks` are those of one probe at one node, or the passes of one journey."""
+    def _apply_assumption(self, checks: Samples, every: float) -> Samples:
+        """Returns the checks of one probe at one node, or one journey's passes, with the doubtful ones replaced."""
 
 
 @dataclass(frozen=True)
@@ -63,7 +65,7 @@ class BestCase(Assumed):
 
     @cached_property
     def overloads(self) -> list[Json]:
-        """Those that no fault has caused: the baseline had one too, or other programs made the load."""
+        """Returns the overloads that no fault caused: the baseline had one too, or other programs made the load."""
         during = [each for each in self._recorded_overloads if each["end"] > (self.zero or self.end)]
         if self._was_overloaded_before:
             return during
@@ -74,37 +76,40 @@ class BestCase(Assumed):
 
     @cached_property
     def own_waits(self) -> list[Period]:
-        """On an overloaded host, these include the time that chaosboard needed to start a node again."""
+        """Returns chaosboard's own waits. On an overloaded host, they include its time to start a node again."""
         starts = [
             (self.ns(fault.healing_at), self.ns(fault.ended_at))
             for fault in (self.faults if self.overloads else ())
             if fault.started_by_rollback and fault.healing_at and fault.ended_at
         ]
-        return merged([*super().own_waits, *starts])
+        return merge_periods([*super().own_waits, *starts])
 
     def may_be_late_by_host(self, since: int) -> bool:
-        """On an overloaded host, only a backlog that began during a fault is certain to come from it."""
+        """Returns whether an overloaded host may explain a backlog, because that did not begin during a fault."""
         during = (start - ONSET <= since <= (end or self.end) for start, end in self.windows)
         return bool(self.overloads) and not any(during)
 
     @cached_property
     def readings(self) -> dict[str, Readings]:
-        """`passes` stay as they were, since the effects are counted by them."""
+        """Returns the readings at best. `passes` stay as they were, since the effects are counted by them."""
         found = super().readings
         for i, state in enumerate(self.journeys):
             found[state.name] = readings(
-                self._assumed(self.passes[self.passes["probe"] == i], state.every), i
+                self._apply_assumption(self.passes[self.passes["probe"] == i], state.every), i
             )
         return found
 
     @cached_property
     def client_calls(self) -> dict[str, Samples]:
         every = self.usual_operations["writes"].spacing / NS
-        return {kind: self._assumed(calls, every) for kind, calls in super().client_calls.items()}
+        return {kind: self._apply_assumption(calls, every) for kind, calls in super().client_calls.items()}
 
     @cached_property
     def write_pauses(self) -> list[Period]:
-        """Without their gaps. Under an overload, a pause in which no write got an error may be the host's."""
+        """Returns the pauses in writes without their gaps, and without those that an overload may explain.
+
+        Under an overload, a pause in which no write got an error may be the host's.
+        """
         failed = self.operations["writes"].ended[~self.operations["writes"].good]
         certain = []
         for start, end in super().write_pauses:
@@ -118,7 +123,7 @@ class BestCase(Assumed):
                 certain.append((measured_from, end))
         return certain
 
-    def _assumed(self, checks: Samples, every: float) -> Samples:
+    def _apply_assumption(self, checks: Samples, every: float) -> Samples:
         checks = sort_by_time(checks)
         due, ended = checks["scheduled"], checks["scheduled"] + checks["latency"]
         answered, unanswered = np.isin(checks["status"], ANSWERED), np.isin(checks["status"], UNANSWERED)
@@ -142,11 +147,12 @@ class BestCase(Assumed):
         return sort_by_time(np.concatenate((kept, succeeded)))
 
     def _late_above(self, baseline: Integers) -> float:
-        """After a quiet baseline, it is unknown how slow the overload alone makes an answer."""
+        """Returns the latency from which an answer is late. After a quiet baseline that is unknown, so infinite."""
         slow = float(np.quantile(baseline, 0.9))
         return max(2 * slow, slow + MIN_DELAY) if self._was_overloaded_before else np.inf
 
     def _in_series(self, due: Integers, bad: Flags) -> Flags:
+        """Marks the bad checks in an unbroken series that begins with a fault, for as long as that lasts."""
         found = np.zeros(len(due), dtype=bool)
         edges = np.diff(np.concatenate(([0], bad, [0])))
         series = list(zip(np.flatnonzero(edges == 1), np.flatnonzero(edges == -1), strict=True))

@@ -29,11 +29,12 @@ class WorstCase(Assumed):
     def passes(self) -> Samples:
         real = super().passes
         lanes = (
-            self._assumed(real[real["probe"] == i], state.every) for i, state in enumerate(self.journeys)
+            self._apply_assumption(real[real["probe"] == i], state.every)
+            for i, state in enumerate(self.journeys)
         )
         return np.concatenate([real[:0], *lanes])
 
-    def _assumed(self, checks: Samples, every: float) -> Samples:
+    def _apply_assumption(self, checks: Samples, every: float) -> Samples:
         if not len(checks):
             return checks
         checks = sort_by_time(checks)

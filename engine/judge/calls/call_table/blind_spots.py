@@ -9,7 +9,7 @@ NO_BODY = "no-body"  # the response has nothing to cut
 
 
 def is_unverified_cut(result: CallResult) -> bool:
-    """Whether the cut was tried, and left open if the caller takes a part of the response for the whole."""
+    """Returns whether a cut response left open if the caller takes a part of it for the whole."""
     return result.fault == RESPONSE_CUT and result.result in (traced_calls.PART_USED, traced_calls.ENCRYPTED)
 
 

@@ -22,7 +22,7 @@ _NAMED = (
 
 
 def circumstance(row: TracedCall, result: CallResult) -> str:
-    """`when the response to POST /charges was lost`."""
+    """Words the fault on a call as a clause, such as `when the response to POST /charges was lost`."""
     if row.call == OPEN_CONNECTIONS:
         return f"after the connections from {row.service} to {row.dependency} were reset once"
     call = row.call if row.protocol else text.uncapitalize(row.call)

@@ -34,7 +34,7 @@ SHUTDOWN = 15.0  # seconds that a process may take to exit after a fatal error
 At = Callable[[int], float]
 
 
-def judged(
+def judge_single_calls(
     run: Recording, exits: Sequence[Json]
 ) -> tuple[list[TracedCall], list[CallArrow], list[Judgement]]:
     log = _log(run)
@@ -63,7 +63,7 @@ def _log(run: Recording) -> CallLog:
 
 
 def periods(run: Recording) -> list[Json]:
-    """The tries whose logs are kept apart, each as a fault that begins and one that follows it."""
+    """Returns the tries whose logs are kept apart, each as a fault that begins and one that follows it."""
     log, found = _log(run), []
     for tried in filter(_has_period, log.tries.values()):
         arrow = log.calls[tried["call"]]["arrow"]
@@ -96,7 +96,7 @@ def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool =
     by_cell: dict[tuple[int, str], dict[int, list[Try]]] = {}  # and by status
     for tried in log.tries.values():
         by_cell.setdefault((tried["call"], tried["fault"]), {}).setdefault(tried["status"], []).append(tried)
-    rows, exits = [], [_with_last_hit(_dated(row, log, at), log, at) for row in exits]
+    rows, exits = [], [_with_last_hit(_backdate_late_exit(row, log, at), log, at) for row in exits]
     for call in log.calls.values():
         arrow = log.arrows[call["arrow"]]
         cell, results = _Cell(call, arrow, at, exits, is_over=is_over), []
@@ -104,7 +104,7 @@ def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool =
             tries = by_cell.get((call["id"], fault), {0: []}).values()
             if not all(own and all(_unverified(one) == blind_spots.NO_BODY for one in own) for own in tries):
                 each = [cell.result(fault, own) for own in tries]
-                results.append(max(each, key=_harm))
+                results.append(max(each, key=_severity))
         if (unread := call.get("unread")) and not arrow.get("is_narrowed"):
             results.append(CallResult(SERVER_ERROR, unread, UNTESTED, words.LABELS[unread]))
         rows.append(
@@ -130,8 +130,8 @@ def rows_of(log: CallLog, at: At, exits: Sequence[Json] = (), *, is_over: bool =
     return rows
 
 
-def _harm(result: CallResult) -> tuple[int, bool]:
-    """A server error is handled only if each of its statuses is."""
+def _severity(result: CallResult) -> tuple[int, bool]:
+    """Returns a sort key for a result, so that a server error counts as handled only if each status is."""
     return LEVELS.index(result.level), result.result != "handled"
 
 
@@ -150,8 +150,8 @@ def _with_last_hit(exited: Json, log: CallLog, at: At) -> Json:
     return exited | {"hit_at": max((start for start in starts if start <= exited["at"]), default=0.0)}
 
 
-def _dated(exited: Json, log: CallLog, at: At) -> Json:
-    """A service that shuts down for good makes no more calls. Its exit belongs to the last one that a fault hit."""
+def _backdate_late_exit(exited: Json, log: CallLog, at: At) -> Json:
+    """Moves a final exit back to the last call that a fault hit. A service that shuts down makes no more calls."""
     hits = [at(tried["ended"]) for tried in _hits_of(exited["service"], log)]
     if (
         exited.get("worker")
@@ -164,7 +164,7 @@ def _dated(exited: Json, log: CallLog, at: At) -> Json:
 
 
 def is_crash(exited: Json) -> bool:
-    """A worker that ends with status 0 or by SIGTERM is being recycled."""
+    """Returns whether an exit is a crash. A worker that ends with status 0 or by SIGTERM is being recycled."""
     is_orderly = exited.get("status") in (None, 0, 143) and exited.get("signal") in (None, "SIGTERM")
     return not (exited.get("worker") and is_orderly)
 
@@ -188,7 +188,9 @@ class _Cell:
         tries = [tried for tried in tries if not self._may_have_missed(tried)] or tries
         shown = next(filter(_has_period, tries), tries[-1])
         found = sorted(self._problems(tries), key=lambda pair: -LEVELS.index(pair[0].level))
-        result, level = (found[0][0].kind, found[0][0].level) if found else self._sound(tries)
+        result, level = (
+            (found[0][0].kind, found[0][0].level) if found else self._result_without_problem(tries)
+        )
         reply = shown["again"] if result in (checks.RETRY_REFUSED, checks.NO_RECONNECT) else shown["first"]
         request = reply["request"] if reply and found else None
         return CallResult(
@@ -217,7 +219,7 @@ class _Cell:
         return _unverified(tried) == types.OTHER_TRAFFIC and not any(self._problems([tried]))
 
     def _problems(self, tries: Sequence[Try]) -> Iterator[tuple[CallProblem, str]]:
-        """Yields each with its label. An exit explains all else that its try shows."""
+        """Yields each problem that the tries show, with its label. An exit explains all else in its try."""
         shown: dict[str, list[tuple[checks.Problem, Try]]] = {}
         for tried in tries:
             own = checks.problems(tried, self._call, is_optional=self._arrow["is_optional"])
@@ -248,7 +250,7 @@ class _Cell:
             )
 
     def _crash(self, tried: Try) -> Json | None:
-        """Another service's exit is not this try's if a fault has hit a call of that service since."""
+        """Returns the crash during a try, if any. Another service's doesn't count if a fault hit its call since."""
         began, ended = self._at(tried["began"]), self._at(tried["ended"]) + SEEN_LATE
         own = (row for row in self._exits if began <= row["at"] <= ended)
         own = (row for row in own if row["service"] == self._arrow["service"] or row["hit_at"] <= began)
@@ -256,7 +258,7 @@ class _Cell:
             (row for row in own if row["service"] != self._arrow["dependency"] and is_crash(row)), None
         )
 
-    def _sound(self, tries: Sequence[Try]) -> tuple[str, str]:
+    def _result_without_problem(self, tries: Sequence[Try]) -> tuple[str, str]:
         last = tries[-1]
         if not all(tried["is_settled"] and not tried.get("is_cut_short") for tried in tries):
             return types.UNSETTLED if self._is_over else types.PENDING, UNTESTED

@@ -69,7 +69,7 @@ def label(problem: checks.Problem, tried: Try) -> str:
 
 
 def sentence(problem: checks.Problem, tried: Try, journey: str, caller: str) -> str:
-    """What happened, to be followed by the fault."""
+    """Says what went wrong in a try, as the start of a sentence that the fault's clause completes."""
     effect, request, first = problem.effect, f"request of journey {journey}", tried["first"]
     done = as_done(effect)
     if problem.kind == checks.DUPLICATE:

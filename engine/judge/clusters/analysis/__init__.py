@@ -1,9 +1,9 @@
 """A run with a workload on a replicated service: its facts, what a pass requires of them, and their words."""
 
-from engine.judge.clusters.analysis.application_clients import of_application_clients
-from engine.judge.clusters.analysis.facts import of_data, with_pause
-from engine.judge.clusters.analysis.outage_parts import of_failover
-from engine.judge.clusters.analysis.requirements import REPLICAS, judged
+from engine.judge.clusters.analysis.application_clients import read_application_clients
+from engine.judge.clusters.analysis.facts import read_cluster, with_pause
+from engine.judge.clusters.analysis.outage_parts import split_failover_outage
+from engine.judge.clusters.analysis.requirements import REPLICAS, judge_cluster
 from engine.judge.clusters.analysis.shards import add_shard_losses, summarize_healthy_shards
 from engine.judge.clusters.analysis.words import claims, how_lost, losses, sentences, summary_lines, when
 
@@ -12,12 +12,12 @@ __all__ = [
     "add_shard_losses",
     "claims",
     "how_lost",
-    "judged",
+    "judge_cluster",
     "losses",
-    "of_application_clients",
-    "of_data",
-    "of_failover",
+    "read_application_clients",
+    "read_cluster",
     "sentences",
+    "split_failover_outage",
     "summarize_healthy_shards",
     "summary_lines",
     "when",

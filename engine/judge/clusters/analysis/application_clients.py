@@ -12,8 +12,8 @@ MIN_PAUSE = 3 * NS // 2  # a client that connects anew may need a moment for tha
 MIN_FAILING = NS // 2  # a client whose last writes failed for longer has not resumed
 
 
-def of_application_clients(run: Recording) -> ApplicationClients | None:
-    """Returns None unless the workload has `connect: application`."""
+def read_application_clients(run: Recording) -> ApplicationClients | None:
+    """Returns how each kind of test client fared, or None unless the workload has `connect: application`."""
     if not (state := run.dataset.get("application_clients")):
         return None
     writes = run.operation_samples[run.operation_samples["node"] >= WRITE]

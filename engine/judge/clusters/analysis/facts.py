@@ -24,10 +24,10 @@ from engine.runtime.clock import NS
 IN_FLIGHT = NS // 2  # after an injection, answers of the old leader may still arrive
 
 
-def of_data(
+def read_cluster(
     run: Recording, views: Sequence[LeaderView], checks: Sequence[Judgement], operations: Operations | None
 ) -> Cluster | None:
-    """The facts that don't depend on the health checks. None without a workload, or with a single server."""
+    """Returns a cluster's facts that don't depend on health checks. None without a workload or replicas."""
     is_single = len(run.target.nodes) < 2 and not run.dataset.get("shards")
     if is_single or not (run.experiment.workload and operations and run.usual_operations):
         return None
@@ -55,7 +55,7 @@ def of_data(
         read_nodes=_nodes_of(run, reads),
         write_nodes=_nodes_of(run, writes),
         unused_nodes=tuple(node for node in run.dataset.get("serving", ()) if used and node not in used),
-        explanation=_explanation(run, lost, takeovers) or _of_second_leader(run, lost, takeovers, views),
+        explanation=_explanation(run, lost, takeovers) or _explain_second_leader(run, lost, takeovers, views),
         lost_after_crash=_are_after_crash(run, lost, run.faults_on()),
         elections=elections(views, began if run.faults else 0.0) if leader else None,
         shards=read_shards(run),
@@ -88,7 +88,7 @@ def _nodes_of(run: Recording, ops: Samples) -> tuple[str, ...]:
 
 
 def _with_staleness(run: Recording, cluster: Cluster, checks: Sequence[Judgement]) -> Cluster:
-    """Without a limit, the run's own check of staleness lists no read."""
+    """Adds how stale reads were, and on which nodes. It checks again: without a limit, none was listed."""
     is_measured = any(check.name == "staleness" and check.verdict is not Verdict.UNKNOWN for check in checks)
     if is_measured and run.experiment.workload and run.history:
         checker = build(CHECKERS.get("staleness"), {"spec": run.experiment.workload[1].keeps, "versions": 0})
@@ -103,13 +103,13 @@ def _with_staleness(run: Recording, cluster: Cluster, checks: Sequence[Judgement
 
 
 def _began(run: Recording, fault: Fault) -> float:
-    """Before the injection, which may itself change what the nodes answer."""
+    """Returns when a fault's injection began, before that could change what the nodes answer."""
     own = (event for event in run.events if event.kind == "fault" and event.data["id"] == fault.id)
     return min(event.at for event in own if event.data["state"] != "planned")
 
 
 def _leader(views: Sequence[LeaderView], at: float) -> str | None:
-    """Of several nodes that claim the role, the one with the latest term. None if that leaves no single node."""
+    """Returns the node that claims to lead with the latest term at that time, or None without a single one."""
     terms = {view.node: view.term or 0 for view in views if view.at <= at}
     claiming = leaders(views, at)
     latest = [node for node in claiming if terms[node] == max(terms[other] for other in claiming)]
@@ -144,15 +144,18 @@ def _takeovers(run: Recording, views: Sequence[LeaderView], writes: Samples) -> 
 
 
 def _are_after_crash(run: Recording, lost: Sequence[Op], faults: Sequence[Fault]) -> bool:
-    """A kill can't have destroyed writes that were acknowledged after it. Other faults end nodes at unknown times."""
+    """Returns whether most lost writes were acknowledged after the last kill, which so can't have lost them.
+
+    Other faults end nodes at unknown times.
+    """
     endings = [fault for fault in faults if fault.has(FaultTrait.ENDS_NODE | FaultTrait.MAY_END_NODE)]
     if not endings or any(is_graceful(run, each) or not each.has(FaultTrait.LEAVES_DOWN) for each in endings):
         return False
-    last = max(_struck(run, fault) for fault in endings)
+    last = max(_last_unaffected_moment(run, fault) for fault in endings)
     return 2 * sum((op.completed or 0) > last for op in lost) > len(lost)
 
 
-def _struck(run: Recording, fault: Fault) -> int:
+def _last_unaffected_moment(run: Recording, fault: Fault) -> int:
     """Returns the last moment at which a node may have answered as before the fault. An injection can be slow."""
     own = (event.data for event in run.events if event.kind == "fault" and event.data["id"] == fault.id)
     active_at = min((data["active_at"] for data in own if "active_at" in data), default=fault.injected_at)
@@ -187,7 +190,7 @@ def _explanation(run: Recording, lost: Sequence[Op], takeovers: Sequence[Takeove
     return ""
 
 
-def _of_second_leader(
+def _explain_second_leader(
     run: Recording, lost: Sequence[Op], takeovers: Sequence[Takeover], views: Sequence[LeaderView]
 ) -> str:
     """Explains a loss behind a balancer, which hides the node, if most of it happened while there were two leaders."""

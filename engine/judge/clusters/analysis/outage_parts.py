@@ -33,16 +33,19 @@ class NewLeader(NamedTuple):
     to: str = ""
 
 
-def of_failover(run: Recording, met: Result) -> OutageParts | None:
-    """Returns None unless test clients ran through exactly one failover, and they or the users had an outage."""
+def split_failover_outage(run: Recording, met: Result) -> OutageParts | None:
+    """Splits the outage into failover, routing and application. It needs test clients and exactly one failover.
+
+    Returns None without these, or if neither test clients nor users had an outage.
+    """
     leaders = list(_new_leaders(run, met)) if run.has_test_clients else []
     if len(leaders) != 1 or len(run.faults) != 1:
         return None
     (leader,) = leaders
-    users = _of_users(run, met)
+    users = _user_outage(run, met)
     # A store may fail writes for a moment long before a failover, or when the former leader returns.
     around = users or Span(leader.at, leader.at)
-    outages = _of_new_connections(run, leader)
+    outages = _new_connection_outages(run, leader)
     near = (each for each in outages if each.start - CALM <= around.end and around.start <= each.end + CALM)
     clients = max(near, key=lambda each: each.end - each.start, default=None)
     if users and not clients and users.start > leader.at + CALM:
@@ -93,22 +96,24 @@ def _writable_since(run: Recording, node: str, claimed: float) -> float:
     is_good = writes["status"] == Outcome.OK
     if not is_good.any() or is_good[0]:
         return claimed
-    return run.at(int(_ended(writes)[is_good.argmax()]))
+    return run.at(int(_end_times(writes)[is_good.argmax()]))
 
 
-def _of_new_connections(run: Recording, leader: NewLeader) -> list[Span]:
+def _new_connection_outages(run: Recording, leader: NewLeader) -> list[Span]:
     """Returns the outages of the clients that connect anew. One goes on while a balancer lets only some through."""
     routed, injected = _routed_writes(run), run.ns(leader.fault.injected_at)
     ops = run.operation_samples
     writes = routed if len(routed) else ops[ops["node"] & (WRITE | KEPT) == WRITE]
-    ended, is_good = _ended(writes), writes["status"] == Outcome.OK
+    ended, is_good = _end_times(writes), writes["status"] == Outcome.OK
     counts = (ended > injected) & (ended < run.end)
     times = np.concatenate(([injected], np.sort(ended[counts & is_good]), [run.end]))
-    failed = np.maximum((writes["scheduled"] if len(routed) else _began(writes))[counts & ~is_good], injected)
+    failed = np.maximum(
+        (writes["scheduled"] if len(routed) else _send_times(writes))[counts & ~is_good], injected
+    )
     spans = [(int(sent), int(times[np.searchsorted(times, sent, side="right")])) for sent in failed]
     if not len(routed):  # a test client may wait for as long as its library does, and never fail
         spans += [(int(times[i]), int(times[i + 1])) for i in np.flatnonzero(np.diff(times) > MIN_PAUSE)]
-    return [Span(run.at(start), run.at(end)) for start, end in _users.merged(spans, int(CALM * NS))]
+    return [Span(run.at(start), run.at(end)) for start, end in _users.merge_periods(spans, int(CALM * NS))]
 
 
 def _routed_writes(run: Recording) -> Samples:
@@ -117,26 +122,26 @@ def _routed_writes(run: Recording) -> Samples:
     That client is more exact than the test clients.
     """
     writes = run.side_writes(ROUTED)
-    before = writes["status"][(_ended(writes) > run.ns(0)) & (_ended(writes) < run.first_injection)]
+    before = writes["status"][(_end_times(writes) > run.ns(0)) & (_end_times(writes) < run.first_injection)]
     return writes if len(before) and (before == Outcome.OK).all() else writes[:0]
 
 
-def _ended(ops: Samples) -> Integers:
+def _end_times(ops: Samples) -> Integers:
     ended: Integers = ops["scheduled"] + ops["latency"]
     return ended
 
 
-def _began(ops: Samples) -> Integers:
+def _send_times(ops: Samples) -> Integers:
     """Returns when each operation was sent. A client sends one at a time, so that can be later than scheduled."""
     began: Integers = ops["scheduled"].copy()
     for client in np.unique(ops["node"]):
         own = np.flatnonzero(ops["node"] == client)
-        own = own[np.argsort(_ended(ops[own]))]
-        began[own[1:]] = np.maximum(began[own[1:]], _ended(ops[own[:-1]]))
+        own = own[np.argsort(_end_times(ops[own]))]
+        began[own[1:]] = np.maximum(began[own[1:]], _end_times(ops[own[:-1]]))
     return began
 
 
-def _of_users(run: Recording, met: Result) -> Span | None:
+def _user_outage(run: Recording, met: Result) -> Span | None:
     """Returns the time in which the requests of users failed, or else the time in which they had to wait."""
     if not (met.users and met.has_application):
         return None
@@ -153,5 +158,5 @@ def _of_users(run: Recording, met: Result) -> Span | None:
         for sent, latency in zip(*run.readings[probe].good_answers(), strict=True)
         if latency > limit and sent + latency > run.first_injection
     ]
-    longest = max(_users.merged(waits), key=lambda wait: wait[1] - wait[0], default=None)
+    longest = max(_users.merge_periods(waits), key=lambda wait: wait[1] - wait[0], default=None)
     return Span(run.at(longest[0]), run.at(longest[1])) if longest else None

@@ -8,7 +8,7 @@ from engine.faults import FaultTrait
 from engine.formats import text
 from engine.judge.availability.during_faults import steps
 from engine.judge.clusters.analysis.shards import judge_shards
-from engine.judge.clusters.analysis.words import of_replica
+from engine.judge.clusters.analysis.words import describe_replica
 from engine.judge.clusters.cluster_limits import FAILOVER
 from engine.judge.expectations import not_tested
 from engine.judge.recording import Recording
@@ -24,32 +24,36 @@ TAKES_WRITES = "another node takes writes during the fault"
 MIN_ABSENCE = 4.9  # seconds; a kill or pause of less than 5 s tests the leader's return, not a failover
 
 
-def judged(run: Recording, cluster: Cluster | None, ending: str, doubt: str) -> list[Judgement]:
-    """`doubt` says why this host may have delayed a failover, or is empty."""
+def judge_cluster(run: Recording, cluster: Cluster | None, ending: str, doubt: str) -> list[Judgement]:
+    """Judges a cluster's replicas, shards and failover. `doubt` says why this host may have delayed that."""
     if cluster is None:
         return []
-    judgements = [*_replicas(run, cluster), *judge_shards(run, cluster.shards)]
+    judgements = [*_judge_replicas(run, cluster), *judge_shards(run, cluster.shards)]
     # Earlier releases did not record whether the service has a failover at all.
     if ending == "finished" and ("serving" in run.dataset or cluster.failover_timeout is not None):
-        of_steps = filter(None, (_of_step(run, cluster, step, doubt) for step in steps(run.faults_on())))
+        of_steps = filter(
+            None, (_judge_step_failover(run, cluster, step, doubt) for step in steps(run.faults_on()))
+        )
         judgements += sorted(of_steps, key=attrgetter("verdict"))[-1:]
     return judgements
 
 
-def _replicas(run: Recording, cluster: Cluster) -> Iterator[Judgement]:
-    """An unread replica is only named, unless a fault may have damaged its files."""
+def _judge_replicas(run: Recording, cluster: Cluster) -> Iterator[Judgement]:
+    """Fails replicas that differ. An unread one is inconclusive only if a fault may have damaged its files."""
     expected = "each replica has the leader's data"
     if differing := [replica for replica in cluster.replicas if replica.state == "differs"]:
-        line = of_replica(max(differing, key=attrgetter("missing")))
+        line = describe_replica(max(differing, key=attrgetter("missing")))
         yield Judgement(REPLICAS, Verdict.VIOLATED, line, expected, f"{len(differing)} different")
         return
     damaged = {node for f in run.faults_on() if f.has(FaultTrait.DAMAGES_DATA) for node in f.nodes}
     if unread := [own for own in cluster.replicas if own.state != "same" and own.node in damaged]:
-        yield Judgement(REPLICAS, Verdict.UNKNOWN, of_replica(unread[0]), expected, "not tested")
+        yield Judgement(REPLICAS, Verdict.UNKNOWN, describe_replica(unread[0]), expected, "not tested")
 
 
-def _of_step(run: Recording, cluster: Cluster, step: Sequence[Fault], doubt: str) -> Judgement | None:
-    """None unless the step takes the leader away in order to test a failover. Its best pulse counts."""
+def _judge_step_failover(
+    run: Recording, cluster: Cluster, step: Sequence[Fault], doubt: str
+) -> Judgement | None:
+    """Judges a step's failover by its best pulse, or returns None unless it takes the leader away to test one."""
     planned = fault_of(run, step[0])
     if planned is None or not planned.needs_leader() or run.experiment.expect.leader_changes == 0:
         return None
@@ -58,7 +62,7 @@ def _of_step(run: Recording, cluster: Cluster, step: Sequence[Fault], doubt: str
         return not_tested(FAILOVER, why, TAKES_WRITES)
     takeovers = {takeover.fault: takeover for takeover in cluster.takeovers}
     judgements = [
-        _failover(run, cluster, fault, takeovers[fault.id], doubt)
+        _judge_failover(run, cluster, fault, takeovers[fault.id], doubt)
         for fault in step
         if fault.id in takeovers and _tests_failover(run, cluster, fault, takeovers[fault.id])
     ]
@@ -101,7 +105,9 @@ def _is_of_host(run: Recording, fault: Fault) -> bool:
     return bool(planned and blast_radius.most_beside_leader(planned.nodes))
 
 
-def _failover(run: Recording, cluster: Cluster, fault: Fault, takeover: Takeover, doubt: str) -> Judgement:
+def _judge_failover(
+    run: Recording, cluster: Cluster, fault: Fault, takeover: Takeover, doubt: str
+) -> Judgement:
     if why := _why_not_cut_off(run, fault, takeover.from_):
         return not_tested(FAILOVER, f"{why}. Use topology: leader-alone", TAKES_WRITES)
     if takeover.took_writes:
@@ -130,7 +136,10 @@ def _failover(run: Recording, cluster: Cluster, fault: Fault, takeover: Takeover
 
 
 def _why_not_cut_off(run: Recording, fault: Fault, leader: str) -> str:
-    """A leader can only accept writes that will be lost while clients reach it and its peers don't."""
+    """Returns why a partition did not cut the leader off from its peers while clients reached it, or "".
+
+    Only then can a leader accept writes that will be lost.
+    """
     blocked = {to for source, to in run.blocked_links(fault) if source == leader}
     if blocked == {CLIENTS}:
         return f"{leader} still reached its peers"

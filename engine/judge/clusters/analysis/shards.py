@@ -14,7 +14,7 @@ from engine.judge.users import victims
 from engine.records import samples
 from engine.records.samples import SHARD_ERRORS, SHARD_OPERATIONS, Outcome
 from engine.records.verdict import Judgement, Verdict
-from engine.target import Target, identity
+from engine.target import Target, normalize_address
 
 BEHIND_ROUTER = "behind a router"  # instead of an address, which shared reports must not show
 
@@ -64,7 +64,9 @@ def _identify_leader(run: Recording, leader: str) -> tuple[str, bool | None]:
 def _name_at(service: Target, address: str) -> str:
     """Returns the name of the node that has this address, or ""."""
     for node in service.nodes:
-        if address and identity(address) in map(identity, (node.address, node.own_address, *node.aliases)):
+        if address and normalize_address(address) in map(
+            normalize_address, (node.address, node.own_address, *node.aliases)
+        ):
             return node.name
     return ""
 
@@ -111,9 +113,9 @@ def summarize_healthy_shards(shards: Sequence[Shard]) -> str:
 
 
 def describe_shards(cluster: Cluster, *, has_faults: bool) -> list[str]:
-    """Returns sentences without their periods."""
+    """Returns sentences, without their periods, on how the shards with test writes fared."""
     if cluster.why_no_shards:
-        return [f"No shard got test writes beside the workload{_quoted(cluster.why_no_shards)}"]
+        return [f"No shard got test writes beside the workload{_error_suffix(cluster.why_no_shards)}"]
     if not (shards := cluster.shards):
         return []
     lines = [
@@ -121,10 +123,12 @@ def describe_shards(cluster: Cluster, *, has_faults: bool) -> list[str]:
     ]
     if has_faults and (summary := summarize_healthy_shards(shards)):
         error = next((each.error for each in shards if _is_healthy(each) and each.error), "")
-        lines.append(text.capitalize(summary) + _quoted(error))
+        lines.append(text.capitalize(summary) + _error_suffix(error))
     for shard in shards:
         if not shard.leader:
-            lines.append(f"The shard with {shard.name} took no write before the fault{_quoted(shard.error)}")
+            lines.append(
+                f"The shard with {shard.name} took no write before the fault{_error_suffix(shard.error)}"
+            )
         elif shard.lost is None:
             lines.append(f"The shard with {shard.name} could not be read at the end")
         elif shard.lost:
@@ -143,5 +147,5 @@ def _is_healthy(shard: Shard) -> bool:
     return bool(shard.leader) and shard.was_hit is False
 
 
-def _quoted(error: str) -> str:
+def _error_suffix(error: str) -> str:
     return f": “{error.rstrip('.')}”" if error else ""

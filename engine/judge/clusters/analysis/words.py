@@ -11,7 +11,7 @@ from engine.judge.result_parts.cluster_result import Cluster, Replica
 
 
 def when(run: Recording, cluster: Cluster) -> str:
-    """`when the leader n3 was killed`."""
+    """Words the run's faults as a clause, such as `when the leader n3 was killed`."""
     hit_leaders = {takeover.fault: (takeover.from_,) for takeover in cluster.takeovers}
     clauses = set()
     for fault in run.faults:
@@ -30,7 +30,7 @@ def when(run: Recording, cluster: Cluster) -> str:
 
 
 def losses(run: Recording, cluster: Cluster | None, operations: Operations) -> list[str]:
-    """The headline for lost writes, with ever fewer details."""
+    """Returns versions of the headline for lost writes, with ever fewer details."""
     lost, total = operations.lost or 0, text.count(operations.acknowledged or 0, "acknowledged write")
     if operations.gone:
         return [f"The {operations.gone} is gone, and all {total} were lost"]
@@ -39,19 +39,21 @@ def losses(run: Recording, cluster: Cluster | None, operations: Operations) -> l
 
 
 def sentences(run: Recording, cluster: Cluster, operations: Operations | None) -> list[str]:
-    """The headline about writes and the leader, with ever fewer details."""
-    writes, data = _writes(cluster), _data(operations)
+    """Returns versions of the headline about writes and the leader, with ever fewer details."""
+    writes, data = _describe_writes(cluster), _describe_losses(operations)
     rollback = max(fault.healing_at or run.at(run.end) for fault in run.faults)
     is_later = cluster.pause and cluster.pause.start > rollback
     first = f"{writes} {'after the rollback' if is_later else when(run, cluster)}"
     both = (
-        ", and ".join(filter(None, [leader, data])) if (leader := _leader(cluster)) else text.capitalize(data)
+        ", and ".join(filter(None, [leader, data]))
+        if (leader := _describe_takeover(cluster))
+        else text.capitalize(data)
     )
     details = ((first, both), (first, text.capitalize(data)), (writes, text.capitalize(data)))
     return [". ".join(filter(None, parts)) for parts in details]
 
 
-def _writes(cluster: Cluster) -> str:
+def _describe_writes(cluster: Cluster) -> str:
     if (pause := cluster.pause) is None:
         failed = cluster.failed_writes
         return f"Writes continued with {text.count(failed, 'failure')}" if failed else "Writes continued"
@@ -60,7 +62,7 @@ def _writes(cluster: Cluster) -> str:
     return f"Writes stopped for {'up to ' if pause.in_doubt else ''}{text.seconds(pause.duration)}"
 
 
-def _leader(cluster: Cluster) -> str:
+def _describe_takeover(cluster: Cluster) -> str:
     successors = [takeover.to for takeover in cluster.takeovers if takeover.to]
     if len(successors) > 1:
         return f"Another node took over {len(successors)} times"
@@ -72,7 +74,7 @@ def _leader(cluster: Cluster) -> str:
     return f"The cluster had {text.count(cluster.elections, 'election')}" if cluster.elections else ""
 
 
-def _data(operations: Operations | None) -> str:
+def _describe_losses(operations: Operations | None) -> str:
     if not operations or not operations.acknowledged or operations.lost is None:
         return ""
     if operations.lost:
@@ -80,8 +82,8 @@ def _data(operations: Operations | None) -> str:
     return "each key has its last write" if operations.overwritten else "nothing was lost"
 
 
-def of_replica(replica: Replica) -> str:
-    """For a replica that differs or was not compared."""
+def describe_replica(replica: Replica) -> str:
+    """Returns a sentence on a replica that differs or was not compared."""
     if replica.state == "differs" and replica.missing:
         return f"Replica {replica.node} lacks {text.count(replica.missing, 'acknowledged write')}"
     if replica.state == "differs":
@@ -92,15 +94,15 @@ def of_replica(replica: Replica) -> str:
 
 
 def claims(result: Result) -> list[str]:
-    """How far the check of the data went: which replicas were read, and which nodes got operations."""
+    """Returns sentences on how far the data was checked: which replicas were read, and which nodes were used."""
     if (cluster := result.cluster) is None:
         return []
-    lines = _of_test_clients(result.application_clients) if result.application_clients else []
+    lines = _describe_test_clients(result.application_clients) if result.application_clients else []
     lines += describe_shards(cluster, has_faults=bool(result.faults))
     if len(same := cluster.replicas_that("same")) > 1:
         lines.append(f"Replicas {text.join(same)} were each read at the end, and have the same data")
     unsupported = [replica for replica in cluster.replicas if replica.state == "unsupported"]
-    lines += [of_replica(own) for own in cluster.replicas if own.state not in ("same", "unsupported")]
+    lines += [describe_replica(own) for own in cluster.replicas if own.state not in ("same", "unsupported")]
     if unsupported:
         names = text.join([replica.node for replica in unsupported])
         lines.append(f"The data on {names} was not compared: {unsupported[0].why.rstrip('.')}")
@@ -113,8 +115,8 @@ def claims(result: Result) -> list[str]:
     return [f"{line}." for line in lines]
 
 
-def _of_test_clients(clients: ApplicationClients) -> list[str]:
-    """A shared link has no `words`, since they name addresses."""
+def _describe_test_clients(clients: ApplicationClients) -> list[str]:
+    """Returns sentences on the test clients. A shared link has no `words`, since they name addresses."""
     lines = [f"Test clients wrote with {clients.words}"] if clients.words else []
     for who, pause in (("New connections", clients.new.pause), ("Open connections", clients.kept.pause)):
         if pause:
@@ -129,7 +131,7 @@ def how_lost(result: Result) -> str:
 
 
 def summary_lines(result: Result) -> list[str]:
-    """What a report shows beside its tiles, for the terminal."""
+    """Returns, for the terminal, what a report shows about the cluster beside its tiles."""
     if (cluster := result.cluster) is None:
         return []
     lines = [f"{cluster.leader} was the leader at first."] if cluster.leader else []

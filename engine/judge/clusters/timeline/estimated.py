@@ -21,7 +21,7 @@ OUTCOMES = {"ok": "acknowledged", "fail": "failed", "info": "unanswered"}
 def result_so_far(
     summary: Json, faults: Sequence[Fault], views: Sequence[LeaderView], intervals: Sequence[Interval]
 ) -> Result:
-    """The parts of a result that the events of an active run already give."""
+    """Returns the parts of a result that the events of an active run already give."""
     result = Result(
         ending="",
         target=summary.get("target", ""),
@@ -35,7 +35,10 @@ def result_so_far(
 
 
 def from_events(result: Result, intervals: Sequence[Interval]) -> WorkloadTimeline:
-    """Earlier releases did not tell writes from reads. Their `writes` has both, and there are no samples."""
+    """Estimates a workload's timeline from a run's events.
+
+    Earlier releases did not tell writes from reads. Their `writes` has both, and there are no samples.
+    """
     measured = [(interval, ops) for interval in intervals if (ops := interval.get("ops"))]
     if not measured:
         return WorkloadTimeline()
@@ -60,7 +63,7 @@ def from_events(result: Result, intervals: Sequence[Interval]) -> WorkloadTimeli
 def _flow(
     state: str, intervals: Sequence[Interval], good: Sequence[int], injected: float
 ) -> Iterator[Period]:
-    """An interval with a success counts as a whole, so a pause was at least as long as it is here."""
+    """Yields the periods with and without successes. An interval with one counts whole, so pauses are minimums."""
     if not any(good):
         return
     edges = np.array([(interval["t"], interval["t"] + interval["width"]) for interval in intervals])

@@ -20,7 +20,7 @@ from engine.runtime.clock import NS
 def from_recording(
     run: Recording, cluster: Cluster | None, operations: Operations | None
 ) -> WorkloadTimeline | None:
-    """A lost write from before second 0 or after the end stands at that edge."""
+    """Builds the workload's timeline. A lost write from before second 0 or after the end stands at that edge."""
     end = run.at(run.end)
     if cluster is None or operations is None or end <= 0:
         return None

@@ -11,7 +11,7 @@ MAX_SILENCE = 0.5  # seconds without an answer, after which a node's role is unk
 
 
 def roles(views: Sequence[LeaderView], end: float) -> dict[str, list[Period]]:
-    """By node, from second 0 to `end`: `leader`, `old leader`, `follower`, `no leader` or `down`.
+    """Returns each node's periods as `leader`, `old leader`, `follower`, `no leader` or `down`, up to `end`.
 
     In a group that never had a leader, a node that answers is `up`.
     """
@@ -34,7 +34,7 @@ def roles(views: Sequence[LeaderView], end: float) -> dict[str, list[Period]]:
 
 
 def _without_reconnects(views: Sequence[LeaderView]) -> list[LeaderView]:
-    """One failed question is not an outage. Sentinel, for example, closes all connections of a node that it changes."""
+    """Drops single failed questions, which are no outage: Sentinel closes connections of a node it changes."""
     following: dict[str, LeaderView] = {}
     kept = []
     for view in reversed(views):
@@ -60,7 +60,7 @@ def _role(view: LeaderView, others: Iterable[LeaderView], has_leader: bool) -> s
 
 
 def two_leaders(result: Result, end: float) -> list[Period]:
-    """Empty where several nodes were leaders from the start, as in a Redis Cluster."""
+    """Returns the periods with two leaders, or none if several led from the start, as in a Redis Cluster."""
     if len(leaders(result.leadership, 0.0)) > 1:
         return []
     periods = (

@@ -16,7 +16,7 @@ MOMENTS = 250  # parts of the run, each of which keeps its slowest write
 
 
 def with_pauses(state: str, pauses: Iterable[tuple[float, float]], end: float) -> Iterator[Period]:
-    """The whole run in that state, except for its longest pauses."""
+    """Yields periods that cover the whole run in that state, except for its longest pauses."""
     since = 0.0
     for start, stop in sorted(sorted(pauses, key=lambda pause: pause[0] - pause[1])[:MAX_PERIODS]):
         yield Period(state, since, start)
@@ -42,7 +42,7 @@ def bursts(
 
 
 def sample(outcome: str, at: Seconds, latency: Seconds, end: float) -> WriteSample:
-    """Of many writes it keeps an even share, and the slowest of each moment, so that no peak disappears."""
+    """Returns the writes to draw: of many, an even share and each moment's slowest, so no peak disappears."""
     at, rows = at.clip(0, end), np.arange(len(at))
     if len(rows) > MAX_DOTS:
         slowest_first = np.argsort(-latency)

@@ -9,7 +9,7 @@ from engine.runtime.clock import NS
 
 
 def between(meters: Iterable[Metered], start: int, end: int) -> DeadConnections | None:
-    """Returns None where no connection went silent in that time, which is in monotonic ns."""
+    """Sums up the connections that went silent from `start` to `end` (monotonic ns), or returns None without any."""
     silences = [
         silence
         for meter in meters

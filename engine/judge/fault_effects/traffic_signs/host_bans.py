@@ -17,18 +17,18 @@ MIN_GOOD = 10  # answers in a row that show a ban as lifted; fewer may have used
 
 
 def left_behind(run: Recording) -> list[Judgement]:
-    """A failed judgement for each ban that the errors of probes, journeys or the workload still show at the end."""
+    """Returns a failure for each ban that the errors of probes, journeys or the workload still show at the end."""
     bans = dict.fromkeys(facts.ban for _, facts in kinds.every() if facts.ban)
     sources = list(_sources(run))
     return [
         Judgement(NAME, Verdict.VIOLATED, ban.headline, "no server blocks a client's host", "blocked")
         for ban in bans
-        if any(_lasts(ban.error, *source) for source in sources)
+        if any(_is_still_banned(ban.error, *source) for source in sources)
     ]
 
 
 def _sources(run: Recording) -> Iterator[tuple[Samples, Sequence[str]]]:
-    """The answers to each probe at each node, to each journey and to the workload, with their error texts."""
+    """Yields the answers to each probe at each node, to each journey and to the workload, with their error texts."""
     checks, pass_errors = run.samples, samples.strings(run.directory / recorded.ERRORS)
     for probe, node in set(checks[checks["status"] != 0][["probe", "node"]].tolist()):
         yield checks[(checks["probe"] == probe) & (checks["node"] == node)], run.check_errors
@@ -37,7 +37,7 @@ def _sources(run: Recording) -> Iterator[tuple[Samples, Sequence[str]]]:
     yield samples.load(run.directory / "ops.bin"), run.operation_errors
 
 
-def _lasts(pattern: str, answers: Samples, errors: Sequence[str]) -> bool:
+def _is_still_banned(pattern: str, answers: Samples, errors: Sequence[str]) -> bool:
     numbers = [number for number in np.unique(answers["error"]) if number < len(errors)]
     refused = answers[np.isin(answers["error"], [n for n in numbers if re.search(pattern, errors[n])])]
     if not len(refused):

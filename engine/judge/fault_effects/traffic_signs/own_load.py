@@ -41,19 +41,19 @@ class Lane(NamedTuple):
         return int(self.sent["scheduled"][self.rejected][0])
 
 
-def lanes(
+def rate_limited_lanes(
     experiment: Experiment,
     directory: Path,
     since: int,
     first_fault: int,
     throttled: Sequence[tuple[int, int]] = (),
 ) -> Iterator[Lane]:
-    """Those in which a rate limiter may have rejected requests after `since`. Times are monotonic ns.
+    """Yields the lanes in which a rate limiter may have rejected requests after `since` (monotonic ns).
 
     In the `throttled` periods, the application may only pass on the rejections of a fault.
     """
     is_fresh = bool(experiment.pace and experiment.pace.measure)  # no earlier fault explains a 503
-    for of, sent, errors, setup in _sent(experiment, directory):
+    for of, sent, errors, setup in _all_lanes(experiment, directory):
         limited, likely, unavailable = (
             np.array([test(error) for error in errors])[sent["error"]] & (sent["scheduled"] >= since)
             for test in (rate_limits.is_limited, rate_limits.may_be_limited, rate_limits.is_unavailable)
@@ -62,16 +62,16 @@ def lanes(
         for start, end in throttled:
             outside = (sent["scheduled"] + sent["latency"] < start) | (sent["scheduled"] > end)
             limited, likely = limited & outside, likely & outside
-        rejected = likely if len(_streaks(sent, likely)) >= MIN_STREAKS else limited
+        rejected = likely if len(_streak_starts(sent, likely)) >= MIN_STREAKS else limited
         if rejected.any():
             first = sent[rejected][0]
             is_login = (first["node"] & recorded.REQUEST) < setup
             yield Lane(LOGINS if is_login else of, sent, rejected, errors[first["error"]])
 
 
-def _sent(experiment: Experiment, directory: Path) -> Iterator[tuple[str, Samples, Sequence[str], int]]:
-    """Each lane with its error texts and the length of its setup."""
-    passes = np.sort(recorded.measured(samples.load(directory / recorded.PASSES)), order="scheduled")
+def _all_lanes(experiment: Experiment, directory: Path) -> Iterator[tuple[str, Samples, Sequence[str], int]]:
+    """Yields the kind, the samples, the error texts and the number of setup steps of each lane."""
+    passes = np.sort(recorded.measured_passes(samples.load(directory / recorded.PASSES)), order="scheduled")
     errors = samples.reasons(directory / recorded.ERRORS)
     for i, journey in enumerate(experiment.journeys):
         yield PASSES, passes[passes["probe"] == i], errors, len(journey.setup)
@@ -87,14 +87,17 @@ def _health_checks(experiment: Experiment, directory: Path) -> Iterator[Samples]
         yield from (own[own["node"] == node] for node in np.unique(own["node"]))
 
 
-def _streaks(sent: Samples, rejected: NDArray[np.bool_]) -> NDArray[np.intp]:
+def _streak_starts(sent: Samples, rejected: NDArray[np.bool_]) -> NDArray[np.intp]:
     """The positions of the rejections that follow a good answer."""
     return np.flatnonzero(rejected[1:] & (sent["status"][:-1] == Status.OK)) + 1
 
 
-def _admitted(lane: Lane, retry_after: float) -> float:
-    """Requests per second: over whole cycles of the limiter, or else from the start until it opens again."""
-    due, rejected, streaks = lane.sent["scheduled"], lane.rejected, _streaks(lane.sent, lane.rejected)
+def _admitted_rate(lane: Lane, retry_after: float) -> float:
+    """Returns the requests per second that the rate limiter let through.
+
+    It counts over whole cycles of the limiter, or else from the start until it opens again.
+    """
+    due, rejected, streaks = lane.sent["scheduled"], lane.rejected, _streak_starts(lane.sent, lane.rejected)
     if len(streaks) >= MIN_STREAKS:
         start, end = streaks[0], streaks[-1]
         return float((~rejected[start:end]).sum() * NS / (due[end] - due[start]))
@@ -102,9 +105,9 @@ def _admitted(lane: Lane, retry_after: float) -> float:
     return float((~rejected & (due < opens)).sum() * NS / max(opens - due[0], NS))
 
 
-def _too_high(run: Recording) -> float | None:
-    """The highest rate, if passes that worked one by one timed out at it, and so kept the run from its faults."""
-    timed_out = (recorded.measured(run.all_passes)["status"] == Status.TIMEOUT).sum()
+def _overloading_rate(run: Recording) -> float | None:
+    """Returns the highest rate of the journeys if their timeouts kept the run from its faults, or None."""
+    timed_out = (recorded.measured_passes(run.all_passes)["status"] == Status.TIMEOUT).sum()
     if run.faults or run.recovered or timed_out < MIN_TIMEOUTS:
         return None
     return max(journey.rate for journey in run.experiment.journeys)
@@ -112,7 +115,7 @@ def _too_high(run: Recording) -> float | None:
 
 def _refused_login(run: Recording) -> str:
     """The error of a journey whose last passes fail for no other reason than a refused login."""
-    lanes = _sent(run.experiment, run.directory)  # those of the journeys come first
+    lanes = _all_lanes(run.experiment, run.directory)  # those of the journeys come first
     for journey, (_, sent, errors, _) in zip(run.experiment.journeys, lanes, strict=False):
         failed = [one for one in sent[-LAST_PASSES:] if one["status"] != Status.OK]
         causes = [(int(one["node"] & recorded.REQUEST), errors[one["error"]]) for one in failed]
@@ -121,8 +124,8 @@ def _refused_login(run: Recording) -> str:
     return ""
 
 
-def _throttled(run: Recording) -> Iterator[tuple[int, int]]:
-    throttling = {f"f{i}" for i, step in enumerate(run.experiment.faults) if _throttles(step.fault)}
+def _throttled_periods(run: Recording) -> Iterator[tuple[int, int]]:
+    throttling = {f"f{i}" for i, step in enumerate(run.experiment.faults) if _is_throttling(step.fault)}
     for fault in run.faults:
         if fault.id.partition(".")[0] in throttling:
             yield (
@@ -131,15 +134,15 @@ def _throttled(run: Recording) -> Iterator[tuple[int, int]]:
             )
 
 
-def _throttles(fault: Fault) -> bool:
+def _is_throttling(fault: Fault) -> bool:
     if not isinstance(fault, request_faults.RequestFault):
         return False
     http, grpc = fault.how().get("http_abort", {}), fault.how().get("grpc_abort", {})
     return http.get("status") == HTTPStatus.TOO_MANY_REQUESTS or grpc.get("code") == RESOURCE_EXHAUSTED
 
 
-def measured(run: Recording) -> OwnLoad | None:
-    """None unless the experiment has `pace`."""
+def measure_own_load(run: Recording) -> OwnLoad | None:
+    """Returns how the application bore the run's own requests, or None without `pace`."""
     experiment, start = run.experiment, state.read(run.directory / recorded.START) or {}
     if experiment.pace is None:
         return None
@@ -150,16 +153,18 @@ def measured(run: Recording) -> OwnLoad | None:
             lane.of,
             lane.error,
             at=0.0 if run.zero is None else run.at(int(ended[lane.rejected].min())),
-            admitted=round(_admitted(lane, wait if lane.of == PASSES else 0.0), 3),
+            admitted=round(_admitted_rate(lane, wait if lane.of == PASSES else 0.0), 3),
             other_errors=bool((lane.sent["status"][~lane.rejected] != Status.OK).any()),
         )
-        for lane in lanes(experiment, run.directory, run.zero or 0, first_fault, list(_throttled(run)))
+        for lane in rate_limited_lanes(
+            experiment, run.directory, run.zero or 0, first_fault, list(_throttled_periods(run))
+        )
         for ended in [lane.sent["scheduled"] + lane.sent["latency"]]
     ]
     took = (own["latency"][own["status"] == Status.OK] for own in _health_checks(experiment, run.directory))
     return replace(
         OwnLoad.from_dict(start),
-        capacity=start.get("capacity") or (_too_high(run) if experiment.pace.measure else None),
+        capacity=start.get("capacity") or (_overloading_rate(run) if experiment.pace.measure else None),
         refused_login=start.get("refused_login") or _refused_login(run),
         max_rate=experiment.pace.max_rate,
         closed_loop=experiment.pace.closed_loop,

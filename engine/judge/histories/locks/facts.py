@@ -16,22 +16,22 @@ MAX_PERIODS = 1000  # of each state
 
 
 def from_recording(run: Recording, cluster: Cluster | None) -> Locks | None:
-    """None unless the run's workload takes a lock."""
+    """Returns the facts about the lock that the run's workload takes, or None if it takes none."""
     workload = run.experiment.workload
     if not (workload and workload[1].keeps == "lock" and run.history and run.zero is not None):
         return None
     holdings, updates = locks.holdings(run.history.ops), locks.updates(run.history.ops)
     overlaps = locks.overlaps(holdings)
     periods = list(_periods(run, holdings, overlaps))
-    shown = _thinned(periods)
+    shown = _thin_out_periods(periods)
     return Locks(
         taken=len(holdings),
         overlaps=len(overlaps),
-        overlap_time=round(_duration(overlaps) / NS, 6),
+        overlap_time=round(_total_overlap(overlaps) / NS, 6),
         overlaps_before_faults=sum(
             not run.faults or overlap.start < run.first_injection for overlap in overlaps
         ),
-        handovers_after_failover=_after_failover(run, cluster, holdings) if cluster else 0,
+        handovers_after_failover=_count_handovers_after_failover(run, cluster, holdings) if cluster else 0,
         updates=updates.acknowledged,
         lost_updates=updates.lost,
         fenced=updates.fenced,
@@ -41,7 +41,7 @@ def from_recording(run: Recording, cluster: Cluster | None) -> Locks | None:
 
 
 def with_evidence(run: Recording, check: Judgement) -> Judgement:
-    """A lock has passed a fault only if it changed hands during or after that fault."""
+    """Makes a passed lock check inconclusive unless the lock changed hands after the last injection."""
     if not (check.name == "lock" and check.verdict is Verdict.HELD and run.windows and run.history):
         return check
     last_injection = max(injected for injected, _ in run.windows)
@@ -52,7 +52,7 @@ def with_evidence(run: Recording, check: Judgement) -> Judgement:
     return replace(check, verdict=Verdict.UNKNOWN, headline=why, measured="not tested")
 
 
-def _after_failover(run: Recording, cluster: Cluster, holdings: Sequence[Holding]) -> int:
+def _count_handovers_after_failover(run: Recording, cluster: Cluster, holdings: Sequence[Holding]) -> int:
     injected = {fault.id: fault.injected_at for fault in run.faults}
     return sum(
         takeover.after < run.at(holding.start) - injected[takeover.fault] < takeover.fault_lasted
@@ -62,8 +62,8 @@ def _after_failover(run: Recording, cluster: Cluster, holdings: Sequence[Holding
     )
 
 
-def _duration(overlaps: Sequence[Overlap]) -> int:
-    """A moment with three holders counts once."""
+def _total_overlap(overlaps: Sequence[Overlap]) -> int:
+    """Returns for how many ns several clients had the lock. A moment with three holders counts once."""
     total = counted_until = 0
     for overlap in overlaps:
         total += max(overlap.end - max(overlap.start, counted_until), 0)
@@ -85,7 +85,7 @@ def _periods(
             yield LockPeriod(holding.client, state, first, last, holding.acquire.node)
 
 
-def _thinned(periods: Sequence[LockPeriod]) -> list[LockPeriod]:
+def _thin_out_periods(periods: Sequence[LockPeriod]) -> list[LockPeriod]:
     shown = []
     for state in dict.fromkeys(period.state for period in periods):
         own = sorted((period for period in periods if period.state == state), key=lambda each: each.client)

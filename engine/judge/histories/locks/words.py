@@ -10,8 +10,8 @@ from engine.judge.result_parts.lock_result import Locks
 from engine.records.verdict import Judgement
 
 
-def failed(run: Recording, met: Result, locks: Locks, check: Judgement) -> list[str]:
-    """Names the faults only if the lock worked until they began."""
+def failed_headlines(run: Recording, met: Result, locks: Locks, check: Judgement) -> list[str]:
+    """Returns headlines, the longest first. They name the faults only if the lock worked until then."""
     if locks.overlaps:
         line = "Two clients had the lock at once"
         lines = [line] if locks.overlaps_before_faults else _with_faults(run, met, line)
@@ -23,7 +23,7 @@ def failed(run: Recording, met: Result, locks: Locks, check: Judgement) -> list[
     return [f"{line} although the lock had one holder at a time", line]
 
 
-def passed(run: Recording, met: Result, locks: Locks) -> list[str]:
+def passed_headlines(run: Recording, met: Result, locks: Locks) -> list[str]:
     if locks.fenced:
         lines = [f"Fencing rejected {text.count(locks.fenced, 'late update')}, and no update was lost"]
     else:

@@ -31,7 +31,7 @@ def answer(method: str, path: str, environ: WSGIEnvironment) -> Answer | None:
         case "POST", ["orders"]:
             return order(_body(environ)) if _is_logged_in(environ) else UNAUTHORIZED
         case "GET", ["orders", number]:
-            return ordered(int(number)) if _is_logged_in(environ) else UNAUTHORIZED
+            return show_order(int(number)) if _is_logged_in(environ) else UNAUTHORIZED
         case "GET", ["ledger", "orders"]:
             return _ledger(query("SELECT ref FROM orders WHERE ref IS NOT NULL ORDER BY number"))
         case "GET", ["ledger", "mails"]:
@@ -49,7 +49,7 @@ def order(given: dict[str, Any]) -> Answer:
     """Stores the order before the charge. It is pending until it has its price. The same `ref` twice is one order."""
     item, ref = int(given["item"]), str(given["ref"])
     if _RESERVES_STOCK:
-        with _watched("stock"):
+        with _track_failure("stock"):
             stock.reserve(item)
     price = {number: price for number, _, price in products()}[item]
     ((number,),) = query(
@@ -57,27 +57,27 @@ def order(given: dict[str, Any]) -> Answer:
         " ON CONFLICT (ref) DO UPDATE SET ref = excluded.ref RETURNING number",
         (ref, item),
     )
-    with _watched("payments"):
+    with _track_failure("payments"):
         calls.charge(ref, price)
-    with _watched("queue"):
+    with _track_failure("queue"):
         jobs.add(ref)
     query("UPDATE orders SET price = %s WHERE number = %s", (price, number))
     return "201 Created", {"id": number, "ref": ref}
 
 
-def ordered(number: int) -> Answer:
+def show_order(number: int) -> Answer:
     for ref, item, price in query("SELECT ref, product, price FROM orders WHERE number = %s", (number,)):
         return "200 OK", {"id": number, "ref": ref, "item": item, "price": price}
     return "404 Not Found", "no such order"
 
 
-def failing() -> list[str]:
+def failing_dependencies() -> list[str]:
     """The dependencies that the latest orders failed on. The health page learns it without calls of its own."""
     return [name for name, at in _failed.copy().items() if time.monotonic() - at < FAILURE_COUNTS_FOR]
 
 
 @contextmanager
-def _watched(dependency: str) -> Iterator[None]:
+def _track_failure(dependency: str) -> Iterator[None]:
     try:
         yield
     except Exception:  # noted and passed on

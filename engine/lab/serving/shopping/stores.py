@@ -34,9 +34,9 @@ class _Connection(psycopg.Connection[Any]):
     """Gives up on a silent server. `statement_timeout` can't do that, because the server enforces it."""
 
     def wait(self, gen: Generator[Any, Any, Any], *args: Any, **kwargs: Any) -> Any:
-        return super().wait(self._bounded(gen), *args, **kwargs)
+        return super().wait(self._limit_wait(gen), *args, **kwargs)
 
-    def _bounded(self, steps: Generator[Any, Any, Any]) -> Generator[Any, Any, Any]:
+    def _limit_wait(self, steps: Generator[Any, Any, Any]) -> Generator[Any, Any, Any]:
         deadline, ready = time.monotonic() + TIMEOUT, None
         try:
             while True:
@@ -74,17 +74,19 @@ def _query_pool(statement: LiteralString, values: Sequence[object] = ()) -> list
         raise psycopg.OperationalError("all connections to the database are busy")
     try:
         try:
-            return _pooled(_idle.get_nowait(), statement, values)
+            return _run_and_release(_idle.get_nowait(), statement, values)
         except Empty:
             pass
         except psycopg.OperationalError as error:
             print(f"{type(error).__name__}: {error}", file=sys.stderr, flush=True)
-        return _pooled(_connect(), statement, values)
+        return _run_and_release(_connect(), statement, values)
     finally:
         _places.release()
 
 
-def _pooled(connection: _Connection, statement: LiteralString, values: Sequence[object]) -> list[Any]:
+def _run_and_release(
+    connection: _Connection, statement: LiteralString, values: Sequence[object]
+) -> list[Any]:
     try:
         return _rows(connection, statement, values)
     finally:

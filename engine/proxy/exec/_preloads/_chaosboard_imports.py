@@ -18,7 +18,9 @@ def after_import(name: str, then: Callable[[Any], object]) -> None:
 
 
 class _Finder:
-    """It stays in `sys.meta_path`, or another import in progress would skip a finder."""
+    """Calls `then` once the module `name` is imported. It stays in `sys.meta_path`, or another import in progress would
+    skip a finder.
+    """
 
     def __init__(self, name: str, then: Callable[[Any], object]) -> None:
         self._name, self._then, self._is_done = name, then, False

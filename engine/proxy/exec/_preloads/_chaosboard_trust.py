@@ -29,13 +29,16 @@ def install() -> None:
 
 
 def _set_default(key: str, value: str) -> str:
-    """The application's own default wins over BUNDLE, since the variable would be unset without `exec`."""
+    """Replaces `os.environ.setdefault`, so that the application's own default wins over BUNDLE, as it would without
+    `exec`.
+    """
     if key not in os.environ or (key, os.environ[key]) == ("SSL_CERT_FILE", BUNDLE):
         os.environ[key] = value
     return os.environ[key]
 
 
 def _extend(ssl: Any) -> None:
+    """Patches `ssl.SSLContext`, so that each client that loads root certificates also gets the CA."""
     load, load_defaults = ssl.SSLContext.load_verify_locations, ssl.SSLContext.set_default_verify_paths
 
     def add(context: Any, loaded: object, hidden: Any) -> None:
@@ -60,7 +63,7 @@ def _extend(ssl: Any) -> None:
 
 
 def _missing_in(file: str) -> str:
-    """Only these are loaded: all roots would take milliseconds for each client."""
+    """Returns the certificates of `file` that BUNDLE lacks. Loading all of them would take milliseconds for each client."""
     if file not in _missing:
         _missing[file] = "".join(_certificates(file) - _certificates(BUNDLE))
     return _missing[file]

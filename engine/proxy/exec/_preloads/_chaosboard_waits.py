@@ -57,6 +57,7 @@ class _Loops:
             return
 
     def _answer(self) -> None:
+        """Writes the stacks of all asyncio tasks into the answer file, once for each question."""
         question = _open(f"{FOLDER}/question", os.O_RDONLY)
         try:
             token = _read(question, 100).decode()
@@ -79,7 +80,7 @@ class _Loops:
 
 
 def _frames(task: Any) -> list[str]:
-    """Follows what each coroutine awaits, from the outermost one on."""
+    """Returns the stack of a task, outermost first, by following what each coroutine awaits."""
     import gc
 
     frames, awaited = [], getattr(task, "_coro", None)

@@ -45,7 +45,7 @@ class RequestStage(QueueStage):
         return None
 
     def sees(self, session: Http2Session, block: Block) -> None:
-        """To be called with the first headers of each HTTP/2 request, before `hits`."""
+        """Receives the first headers of each HTTP/2 request, before `hits` is asked."""
 
     def hits(self, head: Head) -> bool:
         attributes = self.toxic.attributes
@@ -57,11 +57,11 @@ class RequestStage(QueueStage):
         self.toxic.hits.count += 1
 
     def hit(self, head: bytes) -> None:
-        """To be called with the head of an HTTP/1.1 request."""
+        """Applies the toxic to the HTTP/1.1 request with this head."""
         raise NotImplementedError
 
     def hit_stream(self, session: Http2Session, block: Block) -> None:
-        """To be called with the first headers of an HTTP/2 request."""
+        """Applies the toxic to the HTTP/2 request with these first headers."""
         raise NotImplementedError
 
     def pass_on(self, piece: bytes) -> None:

@@ -43,13 +43,13 @@ class ApplicationClients:
         return self._access
 
     async def choose(self, service: Target) -> None:
-        """Must be called before the first session."""
+        """Chooses the library and the route to the service. It must be called before the first session."""
         self._access = await access_to(service, self._coordinators)
 
     def follow(self, service: Target) -> None:
         """Lets new sessions use the nodes' new addresses."""
         if self._access:
-            moved = self._access.moved(service)
+            moved = self._access.at_new_addresses(service)
             self._access = moved.with_own_client() if self._replaced else moved
 
     def use_own_client(self, error: str) -> bool:
@@ -65,9 +65,11 @@ class ApplicationClients:
         return True
 
     def kept(self) -> Session:
+        """Returns a session that keeps its connection, as a pool does."""
         return self.access.library.session(self._dataset, self.access.route, next(self._numbers))
 
-    def reconnecting(self, timeout: float) -> Session:
+    def reconnecting_session(self, timeout: float) -> Session:
+        """Returns a session that connects anew about once a second."""
         return _Reconnecting(self.kept, timeout)
 
     def on_url(self) -> Session | None:
@@ -146,7 +148,7 @@ class _Reconnecting(Session):
         return answer
 
     def _discard(self) -> None:
-        """Closes in the background, so that a silent node does not delay the next connection."""
+        """Closes the session in the background, so that a silent node does not delay the next connection."""
         if self._session:
             closing = asyncio.create_task(self._session.close())
             self._closing.add(closing)

@@ -46,10 +46,10 @@ class SideClients:
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self, direct: Session, on_url: Session | None, timeout: float) -> None:
-        """The client on the URL waits as long as its library does."""
+        """Starts the client that writes to the nodes, and the one on the URL, which waits as long as its library."""
         if self._keeps in WRITES:
-            self._tasks.append(asyncio.create_task(self._write(DIRECT, direct, timeout)))
-            self._tasks += [asyncio.create_task(self._write(ON_URL, on_url, None))] if on_url else []
+            self._tasks.append(asyncio.create_task(self._keep_writing(DIRECT, direct, timeout)))
+            self._tasks += [asyncio.create_task(self._keep_writing(ON_URL, on_url, None))] if on_url else []
 
     def start_connecting(self, connect: Callable[[], Session], timeout: float) -> None:
         """Starts the client ROUTED. It must be called after `start`."""
@@ -57,7 +57,7 @@ class SideClients:
             self._tasks.append(asyncio.create_task(self._connect_often(connect, timeout)))
 
     async def _connect_often(self, connect: Callable[[], Session], timeout: float) -> None:
-        """No write waits for the one before it, which may hang at a silent node."""
+        """Keeps writing on new connections. No write waits for the one before, which may hang at a silent node."""
 
         async def write() -> None:
             async with connect() as session:
@@ -69,7 +69,7 @@ class SideClients:
                 # At fixed intervals, a balancer that takes turns could always give this client the same node.
                 await asyncio.sleep(INTERVALS[ROUTED] * random.uniform(0.5, 1.5))
 
-    async def _write(self, client: int, session: Session, timeout: float | None) -> None:
+    async def _keep_writing(self, client: int, session: Session, timeout: float | None) -> None:
         async with session:
             while self._tasks:
                 await self._write_once(client, session, timeout)
@@ -115,5 +115,5 @@ class SideClients:
 
     @property
     def lost_on_url(self) -> int:
-        """How many writes of the client on the URL were certainly lost. It is known after the final read."""
+        """Returns how many writes of the client on the URL were certainly lost. Call it after the final read."""
         return max(len(self._acknowledged - self._found) - self._unanswered, 0)

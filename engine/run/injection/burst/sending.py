@@ -30,13 +30,13 @@ class Backlog:
         self.is_in_progress = False
 
     def note(self, acknowledged: set[int], listed: set[int]) -> None:
-        """A worker that has finished only some of the waiting jobs is at work. One that has finished none may sleep."""
+        """Updates which jobs wait. A worker that finished only some is at work, and one that finished none may sleep."""
         if self.waiting & listed:
             self.is_in_progress = bool(self.waiting - listed)
         self.waiting, self.done = acknowledged - listed, acknowledged & listed
 
     def has_room(self, sent: int) -> bool:
-        """The limit grows with each finished job, so a slow worker gets only a few."""
+        """Returns whether another job may be sent. The limit grows with each finished one, to spare a slow worker."""
         return sent - len(self.done) < min(SENDERS + len(self.done), MAX_BACKLOG)
 
 
@@ -62,7 +62,7 @@ class Burst:
         self._is_on = False
 
     async def _keep_sending(self, sender: int) -> None:
-        """Ends at its first error, so that it adds no load to a service in trouble."""
+        """Sends passes until the burst ends or one fails, so that it adds no load to a service in trouble."""
         await asyncio.sleep(sender * INTERVAL / SENDERS)  # the senders take turns
         while self._is_on and self._sent < MAX_PASSES:
             began = now_ns()
@@ -76,7 +76,7 @@ class Burst:
             await asyncio.sleep(INTERVAL - (now_ns() - began) / NS)  # limits the rate
 
     async def _keep_sampling(self) -> None:
-        """Reading takes at most half of the time."""
+        """Keeps writing samples of the work in progress. Reading the effects takes at most half of the time."""
         took = 0.0
         while self._is_on:
             ended_before = self._ended

@@ -26,7 +26,9 @@ class Bursts:
         self._ready: set[str] = set()  # journeys
 
     def follow(self, windows: Sequence[FaultWindow], began: int) -> None:
-        """Call it before each tick of the injector. `began` is when the fault phase did, in monotonic ns."""
+        """Starts a burst for the next fault, and postpones that fault until work is in progress. Call it before each tick
+        of the injector. `began` is the start of the fault phase, in monotonic ns.
+        """
         if not (self._kind and self._names):
             return
         soon = (now_ns() - began) / NS + LOOK_AHEAD

@@ -14,7 +14,7 @@ from engine.formats.json_object import Json
 from engine.journeys.call_tries import FILE_NAME, ArrowState
 from engine.journeys.passes import trails
 from engine.proxy.call_tracing import Aim, Exchange
-from engine.run.injection.call_sweep.relay import RelayClient, align
+from engine.run.injection.call_sweep.relay import RelayClient, align_clocks
 
 
 class ArrowSpec(TypedDict):
@@ -79,17 +79,19 @@ class Arrow:
         return ""
 
     async def aim(self, aim: Aim | None, mark: str = "") -> None:
-        await self._order({"aim": aim, "mark": mark, "trace_id": mark and trails.trace_id_of(mark)})
+        """Tells the proxies which call to fail next, or none, and by which mark to know the pass."""
+        await self._send_order({"aim": aim, "mark": mark, "trace_id": mark and trails.trace_id_of(mark)})
 
     async def since(self, time: int) -> list[Exchange]:
-        return await self._order({"since": time})
+        """Returns the calls that the proxies have seen since this time, in monotonic ns."""
+        return await self._send_order({"since": time})
 
-    async def _order(self, order: Json) -> list[Exchange]:
-        remote = (self._on_host(id, order) for id in self._remote)
-        lists = await asyncio.gather(asyncio.to_thread(self._here, order), *remote)
+    async def _send_order(self, order: Json) -> list[Exchange]:
+        remote = (self._order_remote_proxy(id, order) for id in self._remote)
+        lists = await asyncio.gather(asyncio.to_thread(self._order_local_proxies, order), *remote)
         return cast("list[Exchange]", [each for own in lists for each in own])
 
-    def _here(self, order: Json) -> list[Json]:
+    def _order_local_proxies(self, order: Json) -> list[Json]:
         found, lacks_proxy = [], False
         for record, driver, node in self._local:
             try:
@@ -99,15 +101,15 @@ class Arrow:
         self.lacks_proxy = lacks_proxy
         return found
 
-    async def _on_host(self, record: str, order: Json) -> list[Json]:
+    async def _order_remote_proxy(self, record: str, order: Json) -> list[Json]:
         with suppress(EngineError):  # a node that is down makes no calls
             return await self._relay.ask(record, order) if self._relay else []
         return []
 
 
-async def exchanges(arrows: Sequence[Arrow], since: int) -> list[tuple[Arrow, Exchange]]:
-    """Returns those of all arrows in the order in which they began."""
+async def exchanges_since(arrows: Sequence[Arrow], since: int) -> list[tuple[Arrow, Exchange]]:
+    """Returns the calls of all arrows since this time, in the order in which they began."""
     lists = await asyncio.gather(*(arrow.since(since) for arrow in arrows))
     pairs = [(arrow, each) for arrow, own in zip(arrows, lists, strict=True) for each in own]
-    align([cast("Json", each) for _, each in pairs])
+    align_clocks([cast("Json", each) for _, each in pairs])
     return sorted(pairs, key=lambda pair: pair[1]["began"])

@@ -32,7 +32,7 @@ class Cell(NamedTuple):
         return self.entry in self.traced.arrow.last
 
     def signs(self, tried: Try) -> set[tuple[object, ...]]:
-        """What makes a try worth repeating. A dropped connection or failing passes may be a crash."""
+        """Returns the signs that make a try worth repeating. A dropped connection or failing passes may be a crash."""
         arrow = self.traced.arrow
         found = checks.problems(
             tried, self.traced.call, is_optional=arrow.spec["is_optional"], is_final=False
@@ -44,14 +44,16 @@ class Cell(NamedTuple):
 
     @property
     def agreed(self) -> set[tuple[object, ...]]:
+        """Returns the signs that all tries of this cell have shown."""
         return set.intersection(*map(self.signs, self.tries)) if self.tries else set()
 
     def is_like(self, other: "Cell") -> bool:
-        """Whether both have the same fault on calls of one class."""
+        """Returns whether both cells have the same fault on calls of one class."""
         return (self.traced.group, self.fault) == (other.traced.group, other.fault)
 
 
-def of_calls(calls: Sequence[Traced]) -> list[Cell]:
+def list_cells(calls: Sequence[Traced]) -> list[Cell]:
+    """Returns a cell for each fault and status on each call: writes first, and then the most telling faults."""
     return sorted(
         (
             Cell(traced, fault, status, [])
@@ -64,19 +66,21 @@ def of_calls(calls: Sequence[Traced]) -> list[Cell]:
 
 
 def _statuses(traced: Traced, fault: str) -> tuple[int, ...]:
-    """For gRPC, the proxy sends the code that stands for the status."""
+    """Returns the error statuses to try for a fault. For gRPC, the proxy sends the code that stands for each."""
     return (
         (503, 429) if fault == SERVER_ERROR and traced.call["protocol"] in ("http", grpc.PROTOCOL) else (0,)
     )
 
 
-def in_order(journeys: Sequence[Sequence[Traced]]) -> tuple[list[Cell], list[Cell]]:
+def order_cells(journeys: Sequence[Sequence[Traced]]) -> tuple[list[Cell], list[Cell]]:
     """Returns one fault for each class that has had none, and the other faults. Journeys take turns.
 
     Of the others, those on the same calls come first. What an arrow wants last comes last in both lists,
     and what it avoids is in neither.
     """
-    cells = sorted((cell for row in zip_longest(*map(of_calls, journeys)) for cell in row if cell), key=_rank)
+    cells = sorted(
+        (cell for row in zip_longest(*map(list_cells, journeys)) for cell in row if cell), key=_rank
+    )
     cells = [cell for cell in cells if cell.entry not in cell.traced.arrow.avoided]
     tried = {traced.group for calls in journeys for traced in calls if traced.was_tried}
     known = {cell.traced.group for cell in cells if cell.is_last}
@@ -100,6 +104,6 @@ def _rank(cell: Cell) -> tuple[bool, int]:
 
 
 def _rank_of_class(cell: Cell) -> tuple[bool, bool, bool]:
-    """Commits come first, then other writes, then the calls after a write."""
+    """Returns a sort key: commits come first, then other writes, then the calls after a write."""
     traced = cell.traced
     return not traced.name.startswith("COMMIT"), not traced.may_write, not traced.follows_write

@@ -47,19 +47,21 @@ class Conductor:
 
     @property
     def borders(self) -> list[int]:
-        """When each isolated try began and ended, in monotonic ns. The logs are grouped by these."""
+        """Returns when each isolated try began and ended, in monotonic ns. The logs are grouped by these."""
         return list(self._log.borders)
 
     def perform(
         self, injector: Injector, journeys: JourneyProcess, idle: Idle, tick: Callable[[], None]
     ) -> None:
-        """Each fault resets the open connections. They begin in turn, so that a reset that does harm is known."""
+        """Pauses the usual load, injects the faults, has each call tried, and rolls back. Each fault resets the open
+        connections, so they begin in turn, which shows the reset that does harm.
+        """
         began = now_ns()
 
         def meanwhile() -> None:
             injector.tick(began)
             journeys.follow_faults(injector.windows)
-            self._follow()
+            self._report_new_results()
             tick()
             if gone := self._left_down.services():
                 journeys.stop_sweep(f"{join(gone)} had exited.")
@@ -72,7 +74,7 @@ class Conductor:
         def ask(order: SweepOrder) -> None:
             seconds = max(window.seconds for window in injector.windows) + MAX_OVERRUN
             journeys.ask(order, seconds, meanwhile)
-            self._follow()
+            self._report_new_results()
 
         injector.together = True
         for window in injector.windows:
@@ -82,7 +84,7 @@ class Conductor:
         for window in injector.windows:
             injector.release(began)
             wait(lambda: window.state not in ("planned", "injecting"))  # noqa: B023 - called here
-            ask({"connect": self._spec(window)})
+            ask({"connect": self._arrow_spec(window)})
             if any(arrow["stopped"] for arrow in self._log.arrows.values()):
                 break
         else:
@@ -92,10 +94,10 @@ class Conductor:
             if window.state == "active":
                 window.end_now()
         wait(injector.settled)
-        self._follow(is_last=True)
+        self._report_new_results(is_last=True)
         idle.pause(on=False)
 
-    def _spec(self, window: FaultWindow) -> ArrowSpec:
+    def _arrow_spec(self, window: FaultWindow) -> ArrowSpec:
         caller, to = window.step.service_in(self._services[0]), window.step.fault.destination
         assert to
         optional = {name for service in self._services for name in service.optional}
@@ -121,7 +123,7 @@ class Conductor:
             "planned": (window.ends - (window.injected_at or 0)) / NS,
         }
 
-    def _follow(self, *, is_last: bool = False) -> None:
+    def _report_new_results(self, *, is_last: bool = False) -> None:
         self._log.add(self._file.read())
         if not is_last and time.monotonic() < self._reported_at + REPORT_INTERVAL:
             return

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from engine.journeys.call_tries import Try, checks
 from engine.proxy.call_tracing import grpc
-from engine.run.injection.call_sweep.arrows import Arrow, exchanges
+from engine.run.injection.call_sweep.arrows import Arrow, exchanges_since
 from engine.run.injection.call_sweep.tracing import Traced
 from engine.run.injection.call_sweep.visitor import POLL_INTERVAL
 from engine.runtime.clock import NS, now_ns
@@ -20,7 +20,9 @@ _ASKS = re.compile(
 
 
 def note_earlier_writes(calls: Sequence[Traced]) -> None:
-    """Takes the calls of one journey. An effect that requires another one shows more, so such a journey gets none."""
+    """Gives each call of one journey the writes that came before it. A journey whose effect requires another gets none,
+    since that shows more.
+    """
     for traced in calls:
         if traced.visitor and not any(
             effect.state.get("requires") for effect in traced.visitor.track.effects
@@ -30,7 +32,7 @@ def note_earlier_writes(calls: Sequence[Traced]) -> None:
 
 
 def _is_write_before(write: Traced, later: Traced) -> bool:
-    """A call that is still open, as the one that led to the later call, has not succeeded yet."""
+    """Returns whether this write to a required service had ended before the later call of the same request."""
     call = write.call
     is_over = call["took"] is not None and call["at"] + call["took"] <= later.call["at"]
     is_required = not write.arrow.spec["is_optional"]
@@ -39,7 +41,7 @@ def _is_write_before(write: Traced, later: Traced) -> bool:
 
 
 def _surely_writes(traced: Traced) -> bool:
-    """A POST for a journey that changes nothing only asks something."""
+    """Returns whether the call is certainly a write. A POST for a journey that changes nothing only asks."""
     if traced.call["protocol"] == grpc.PROTOCOL:
         return grpc_methods.surely_writes(traced.name)
     is_for_change = traced.visitor is not None and traced.visitor.journey.changes_data
@@ -54,7 +56,9 @@ class LeftWrites:
         self._undone: dict[tuple[int, int], bool] = {}  # by the ids of a write and a failed call
 
     async def note(self, traced: Traced, tried: Try) -> None:
-        """To be called when the try's request has failed. After a lost response, all may have been done."""
+        """Notes in a failed try the earlier write that succeeded and was not undone. It skips a write whose own response
+        was lost, since all may have been done then.
+        """
         has_arrived = tried["fault"] not in (REQUEST_LOST, SERVER_ERROR)
         if not traced.earlier_writes or (has_arrived and traced.call["writes"]):
             return
@@ -70,12 +74,14 @@ class LeftWrites:
                 return
 
     async def _is_undone(self, write: Traced, failed: Traced, since: int) -> bool:
-        """Any unusual write to the same service counts. Once it was awaited in vain, later tries don't wait."""
+        """Waits for any unusual write to the same service, which counts as undoing. After one wait in vain, it doesn't
+        wait.
+        """
         id, dependency = (write.call["id"], failed.call["id"]), write.arrow.spec["dependency"]
         arrows = [arrow for arrow in self._arrows if arrow.spec["dependency"] == dependency]
         end = now_ns() + int(checks.UNDO_TIMEOUT * NS) * self._undone.get(id, True)
         while True:
-            seen = await exchanges(arrows, since)
+            seen = await exchanges_since(arrows, since)
             is_undone = any(
                 each["writes"] and (arrow, each["name"]) not in self.usual for arrow, each in seen
             )

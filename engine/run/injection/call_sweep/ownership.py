@@ -11,7 +11,7 @@ Seen = list[tuple[Arrow, Exchange]]
 Idle = Mapping[Key, Sequence[Exchange]]  # what was seen while no pass was sent
 
 
-def of_pass(seen: Seen, idle: Idle, began: int, ended: int) -> Seen:
+def calls_of_pass(seen: Seen, idle: Idle, began: int, ended: int) -> Seen:
     """Returns those of `seen` that the pass from `began` to `ended` may have made."""
     traced = {(arrow, each["name"]) for arrow, each in seen if each.get("has_trace")}
     marked = {(arrow, each["name"]) for arrow, each in seen if each["marked"]}
@@ -36,7 +36,7 @@ def of_pass(seen: Seen, idle: Idle, began: int, ended: int) -> Seen:
 
 
 def _usual_count(exchanges: Sequence[Exchange], period: int) -> int:
-    """Returns how many of them fall into a period of that length. The upper quartile leaves out single bursts."""
+    """Returns how many of these calls usually fall into a period. The upper quartile leaves out single bursts."""
     first, period = exchanges[0]["began"], max(period, 1)
     counts = Counter((each["began"] - first) // period for each in exchanges)
     whole = sorted(counts[number] for number in range(max(counts)))

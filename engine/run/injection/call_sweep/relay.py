@@ -52,7 +52,7 @@ class Relay:
         self._lock = threading.Lock()
 
     def open(self) -> int:
-        """Returns the other end, which the caller closes."""
+        """Starts serving in a thread, and returns the descriptor of the other end, which the caller closes."""
         own, other = socket.socketpair()
         threading.Thread(target=self._serve, args=[own], name="relay", daemon=True).start()
         return other.detach()
@@ -60,7 +60,7 @@ class Relay:
     def _serve(self, own: socket.socket) -> None:
         def reply(message: Json) -> None:
             try:
-                answer: Json = {"exchanges": self._carry(message["record"], message["order"])}
+                answer: Json = {"exchanges": self._carry_order(message["record"], message["order"])}
             except Exception as error:  # the generator would wait in vain
                 answer = dict(
                     to_answer(
@@ -81,12 +81,13 @@ class Relay:
             for line in lines:
                 pool.submit(reply, orjson.loads(line))
 
-    def _carry(self, id: str, order: Json) -> list[Json]:
+    def _carry_order(self, id: str, order: Json) -> list[Json]:
+        """Sends an order to the host of an undo record, and returns its calls with times by this host's clock."""
         if not (record := undo.record_of(self._state, id)):
             return []
         if "since" in order:
             if id not in self._clock_of:
-                self._carry(id, {})
+                self._carry_order(id, {})
             order = {**order, "since": order["since"] + self._clocks.lead(self._clock_of[id])}
         answer = undo.parts(record)[1].ask({"do": "trace", "id": id, "order": order})
         with self._lock:
@@ -94,10 +95,10 @@ class Relay:
             self._clock_of[id] = answer["clock"]
         lead = self._clocks.lead(answer["clock"])
         estimate = {"clock": answer["clock"], "lead": lead}
-        return [each | _earlier(each, lead) | estimate for each in answer["exchanges"]]
+        return [each | _shift_times_back(each, lead) | estimate for each in answer["exchanges"]]
 
 
-def align(exchanges: Sequence[Json]) -> None:
+def align_clocks(exchanges: Sequence[Json]) -> None:
     """Gives the calls of one host the same estimate of its clock, which keeps their order.
 
     The estimate improves with each answer, so two answers may have been corrected by different leads.
@@ -106,10 +107,10 @@ def align(exchanges: Sequence[Json]) -> None:
     best = {each["clock"]: each["lead"] for each in sorted(remote, key=lambda each: each["lead"])}
     for each in remote:
         lead = best[each["clock"]]
-        each.update(_earlier(each, lead - each["lead"]), lead=lead)
+        each.update(_shift_times_back(each, lead - each["lead"]), lead=lead)
 
 
-def _earlier(exchange: Json, by: int) -> Json:
+def _shift_times_back(exchange: Json, by: int) -> Json:
     return {key: exchange[key] - by for key in TIMES if exchange[key]}
 
 

@@ -8,8 +8,8 @@ from engine.judge.result_parts import traced_calls
 from engine.run.child_processes.journey_track import Track
 from engine.run.injection.call_sweep import left_writes, tracing
 from engine.run.injection.call_sweep.arrows import Arrow, ArrowSpec, Recorder
-from engine.run.injection.call_sweep.cells import Cell, in_order
-from engine.run.injection.call_sweep.cells import of_calls as cells_of
+from engine.run.injection.call_sweep.cells import Cell, order_cells
+from engine.run.injection.call_sweep.cells import list_cells as cells_of
 from engine.run.injection.call_sweep.ownership import Key
 from engine.run.injection.call_sweep.relay import RelayClient
 from engine.run.injection.call_sweep.tracing import Traced
@@ -45,7 +45,7 @@ class Sweep:
         self._confirmed: set[tuple[object, ...]] = set()
 
     async def connect(self, spec: ArrowSpec) -> None:
-        """Checks that the application works after the reset of these connections."""
+        """Adds the calls to one dependency, and checks that the application works after their connections' reset."""
         self._arrows.append(arrow := Arrow(spec, self._state, self._relay))
         self._recorder.write("arrow", arrow.state)
         self._trier.end.not_after(spec["ends"] - LAST_MOMENT)
@@ -53,8 +53,8 @@ class Sweep:
             if why := await arrow.why_not_traced():
                 raise Stop(why)
             for visitor in self._visitors:
-                traced = tracing.reset_of(arrow, visitor, OPEN_CONNECTIONS)
-                tried = self._trier.blank(traced, REQUEST_LOST)
+                traced = tracing.reset_as_call(arrow, visitor, OPEN_CONNECTIONS)
+                tried = self._trier.new_try(traced, REQUEST_LOST)
                 tried["began"], tried["is_hit"] = spec["began"], True
                 for left in reversed(range(GOOD_PASSES)):
                     try:
@@ -65,9 +65,9 @@ class Sweep:
                     if tried["broken"]:
                         tried["ended"] = now_ns()
                         self._recorder.write("try", tried)
-                        raise Stop(_broken(traced))
+                        raise Stop(_describe_broken_journey(traced))
         except Stop as stop:
-            self._close(stop)
+            self._record_stop(stop)
 
     def stop(self, reason: str) -> None:
         """Ends the tries, as when a service has exited for good."""
@@ -79,22 +79,23 @@ class Sweep:
             await self._run()
         except Stop as stop:
             await self._trier.settle(is_broken=True)
-            self._close(stop)
+            self._record_stop(stop)
 
-    def _close(self, stop: Stop) -> None:
+    def _record_stop(self, stop: Stop) -> None:
         for arrow in self._arrows:
             arrow.state["stopped"] = str(stop)
             arrow.state["is_out_of_time"] = isinstance(stop, OutOfTime)
             self._recorder.write("arrow", arrow.state)
 
     async def _run(self) -> None:
+        """Traces the calls of each journey and of the background, and then tries the faults on each."""
         arrows, planned = self._arrows, min(arrow.spec["planned"] for arrow in self._arrows)
         only = {entry for arrow in arrows for entry in arrow.spec["only"]}
         is_brief = only and not any(entry.startswith(f"{recording.BACKGROUND}: ") for entry in only)
         idle = await tracing.watch_idle(arrows, tracing.IDLE / 2 if is_brief else tracing.IDLE)
         calls = [await tracing.trace(visitor, arrows, idle) for visitor in self._visitors]
-        regular = tracing.regular(idle)
-        background = [tracing.in_background(key, exchange) for key, exchange in regular.items()]
+        regular = tracing.recurring_calls(idle)
+        background = [tracing.trace_background_call(key, exchange) for key, exchange in regular.items()]
         of_journeys = [traced for own in calls for traced in own]
         tracing.note_shared(of_journeys, background, idle)
         for own in calls:
@@ -112,7 +113,7 @@ class Sweep:
         for arrow in arrows:
             arrow.state["is_traced"], arrow.state["is_narrowed"] = True, is_narrowed or arrow in shortened
             self._recorder.write("arrow", arrow.state)
-        await self._of_passes(*in_order(calls), planned)
+        await self._try_journey_calls(*order_cells(calls), planned)
         # Other users make the same calls as the journeys.
         of_users = {
             (traced.arrow, traced.name) for traced in of_journeys if traced.marked or traced.has_failed_pass
@@ -121,19 +122,19 @@ class Sweep:
         for traced in (traced for traced in background if traced.has_namesakes):
             self._recorder.write("call", traced.call)
         if cells := cells_of([traced for traced in background if not traced.arrow.spec["one_per_group"]]):
-            await self._of_background(
+            await self._try_background_calls(
                 cells, regular.keys() - of_users, now_ns() + int(BACKGROUND_SHARE * planned * NS)
             )
 
-    async def _of_passes(self, firsts: list[Cell], others: list[Cell], planned: float) -> None:
-        """The first sign of each weakness is confirmed at once, beyond the time limit. Others wait for their turn.
+    async def _try_journey_calls(self, firsts: list[Cell], others: list[Cell], planned: float) -> None:
+        """Tries each cell within the time limit. The first sign of each weakness is confirmed at once, even beyond it.
 
         After a sign, the other calls of that class get the same fault as soon as each class has had one.
         """
         limit, limit_of_classes = (now_ns() + int(share * planned * NS) for share in (SHARE, CLASSES_SHARE))
         cells = [*firsts, *others]
         while (waiting := firsts or others) and now_ns() < max(limit, limit_of_classes if firsts else 0):
-            await self._try(cell := waiting.pop(0))
+            await self._try_cell(cell := waiting.pop(0))
             began = now_ns()
             await self._confirm(cell, 0)
             limit += now_ns() - began
@@ -147,6 +148,7 @@ class Sweep:
         await self._trier.settle()
 
     async def _confirm(self, cell: Cell, limit: int) -> None:
+        """Repeats a cell that showed a sign until enough tries agree. A known sign is repeated only before `limit`."""
         is_new = bool(cell.agreed - self._confirmed)
         if not cell.agreed or not (is_new or now_ns() < limit):
             return
@@ -156,11 +158,11 @@ class Sweep:
         else:
             times = 1
         while len(cell.tries) < checks.TRIES and (cell.agreed or not cell.tries):
-            if not await self._try(cell, times, isolated=is_new and len(cell.tries) == checks.TRIES - 1):
+            if not await self._try_cell(cell, times, isolated=is_new and len(cell.tries) == checks.TRIES - 1):
                 return
         self._confirmed |= cell.agreed
 
-    async def _try(self, cell: Cell, times: int = 1, *, isolated: bool = False) -> bool:
+    async def _try_cell(self, cell: Cell, times: int = 1, *, isolated: bool = False) -> bool:
         """Returns whether the fault hit its call. A pass may miss the call once, as on a new connection.
 
         Other traffic may take the fault, so a try that shows nothing for that reason is repeated too.
@@ -168,14 +170,14 @@ class Sweep:
         for _ in range(SHARED_TRIES if cell.traced.is_shared else 2):
             if self._trier.end.is_over:
                 raise self._trier.end.error("The fault's time ran out.")
-            tried = self._trier.blank(cell.traced, cell.fault, cell.status, times)
+            tried = self._trier.new_try(cell.traced, cell.fault, cell.status, times)
             if cell.traced.misses >= MAX_MISSES and not (cell.traced.has_failed_pass or cell.tries):
                 tried["unverified"] = traced_calls.OTHER_TRAFFIC
                 self._recorder.write("try", tried)
                 return False
-            await self._trier.of_pass(cell.traced, tried, isolated=isolated)
+            await self._trier.try_in_pass(cell.traced, tried, isolated=isolated)
             if tried["broken"]:
-                raise Stop(_broken(cell.traced))
+                raise Stop(_describe_broken_journey(cell.traced))
             may_have_missed = tried.get("unverified") == traced_calls.OTHER_TRAFFIC and not cell.signs(tried)
             cell.traced.misses += may_have_missed
             if tried["is_hit"] and not may_have_missed:
@@ -183,21 +185,23 @@ class Sweep:
                 return True
         return False
 
-    async def _of_background(self, cells: list[Cell], regular: set[Key], limit: int) -> None:
-        """Calls that have ended since the first watch were only the rest of earlier work."""
-        regular &= tracing.regular(await tracing.watch_idle(self._arrows)).keys()
+    async def _try_background_calls(self, cells: list[Cell], regular: set[Key], limit: int) -> None:
+        """Tries the faults on the background calls that still recur. The others were only the rest of earlier work."""
+        regular &= tracing.recurring_calls(await tracing.watch_idle(self._arrows)).keys()
         for cell in cells:
-            tried = self._trier.blank(cell.traced, cell.fault, cell.status)
+            tried = self._trier.new_try(cell.traced, cell.fault, cell.status)
             if (cell.traced.arrow, cell.traced.name) not in regular:
                 self._recorder.write("try", tried)
             elif now_ns() < limit and not self._trier.end.is_over:
-                await self._trier.of_background(cell.traced, tried, regular)
+                await self._trier.try_in_background(cell.traced, tried, regular)
             if tried["broken"]:
                 raise Stop(f"The background calls of {cell.traced.arrow.spec['service']} had stopped.")
 
 
 def _leave_out_skipped(traced: Traced) -> bool:
-    """Returns whether the call had any such fault. An entry without a fault stands for all of them."""
+    """Removes the call's faults that are to be skipped, and returns whether it had any. An entry without a fault stands
+    for all.
+    """
     call, skip = traced.call, traced.arrow.skip
     entries = {cell.fault: cell.entry for cell in cells_of([traced])}
     before = len(call["faults"])
@@ -209,5 +213,5 @@ def _leave_out_skipped(traced: Traced) -> bool:
     return len(call["faults"]) < before
 
 
-def _broken(traced: Traced) -> str:
+def _describe_broken_journey(traced: Traced) -> str:
     return f"Journey {traced.call['journey']} stayed broken after a fault on calls to {traced.arrow.spec['dependency']}."

@@ -17,14 +17,14 @@ Place = tuple[str | int, ...]
 
 
 class UsualTexts:
-    """Of one step of a journey."""
+    """The texts that all undisturbed answers to one step of a journey share."""
 
     def __init__(self, first: Response) -> None:
-        self._constant = _values(first)
+        self._constant = _values_by_place(first)
         self._places = set(self._constant)
 
     def learn(self, answer: Response) -> None:
-        values = _values(answer)
+        values = _values_by_place(answer)
         self._places |= values.keys()
         self._constant = {
             place: value for place, value in self._constant.items() if values.get(place) == value
@@ -32,12 +32,13 @@ class UsualTexts:
 
     def are_shortened(self, answer: Response) -> bool:
         return any(
-            _is_shortened(value, self._constant.get(place)) for place, value in _values(answer).items()
+            _is_shortened(value, self._constant.get(place))
+            for place, value in _values_by_place(answer).items()
         )
 
     def have_a_notice(self, answer: Response) -> bool:
-        """Whether the answer says something new, such as `"complete": false` or an apology."""
-        for place, value in _values(answer).items():
+        """Returns whether the answer says something new, such as `"complete": false` or an apology."""
+        for place, value in _values_by_place(answer).items():
             usual = self._constant.get(place, value)
             if place not in self._places or (value != usual and not _is_shortened(value, usual)):
                 return True
@@ -45,29 +46,31 @@ class UsualTexts:
 
 
 def _is_shortened(value: str | bool, usual: str | bool | None) -> bool:
-    """The application may have put its own ending after the part."""
+    """Returns whether the value is the usual text with a part cut out. The application may have added its ending."""
     if not (isinstance(value, str) and isinstance(usual, str) and len(value) < len(usual)):
         return False
     shared = len(commonprefix([value, usual]))  # noqa: RUF071 - these are no paths
     return shared > 0 and usual.endswith(value[shared:])
 
 
-def _values(answer: Response) -> dict[Place, str | bool]:
+def _values_by_place(answer: Response) -> dict[Place, str | bool]:
     if len(answer.body) > MAX_BODY:
         return {}
     try:
         data = orjson.loads(answer.body)
     except orjson.JSONDecodeError:
         data = re.sub(r"<[^<>]*>", "", answer.text)
-    return dict(_walk(data, ()))
+    return dict(_walk_values(data, ()))
 
 
-def _walk(data: Any, place: Place) -> Iterator[tuple[Place, str | bool]]:
-    """Leaves out marks and numbers, which change by themselves. A new entry is the first or last of its list."""
+def _walk_values(data: Any, place: Place) -> Iterator[tuple[Place, str | bool]]:
+    """Yields each text and flag with its place, without marks and numbers, which change by themselves. Of a list it takes
+    the first and last entry, where a new one stands.
+    """
     if isinstance(data, bool):
         yield place, data
     elif isinstance(data, str) and data.strip():
         yield place, re.sub(r"\d+", "0", ANY_MARK.sub("0", data.strip()))
     elif isinstance(data, dict | list) and data and len(place) < MAX_DEPTH:
         for key in data if isinstance(data, dict) else (0, -1):
-            yield from _walk(data[key], (*place, key))
+            yield from _walk_values(data[key], (*place, key))

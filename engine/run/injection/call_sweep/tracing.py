@@ -12,7 +12,7 @@ from engine.journeys import templates
 from engine.journeys.call_tries import Call
 from engine.proxy.call_tracing import Exchange, smtp
 from engine.run.injection.call_sweep import ownership
-from engine.run.injection.call_sweep.arrows import Arrow, exchanges
+from engine.run.injection.call_sweep.arrows import Arrow, exchanges_since
 from engine.run.injection.call_sweep.ownership import Idle, Key
 from engine.run.injection.call_sweep.visitor import POLL_INTERVAL, Visit, Visitor
 from engine.runtime.clock import NS, now_ns
@@ -50,7 +50,7 @@ class Traced:
 
     @property
     def is_shared(self) -> bool:
-        """Whether a fault may hit the call of other traffic."""
+        """Returns whether a fault on this call may hit the same call of other traffic."""
         return self.has_namesakes and not self.marked
 
     @property
@@ -59,60 +59,63 @@ class Traced:
 
 
 async def watch_idle(arrows: Sequence[Arrow], seconds: float = IDLE) -> dict[Key, list[Exchange]]:
+    """Waits without sending passes, and returns the calls seen meanwhile, by arrow and name."""
     began = now_ns()
     await asyncio.sleep(seconds)
     seen: dict[Key, list[Exchange]] = {}
-    for arrow, exchange in await exchanges(arrows, began):
+    for arrow, exchange in await exchanges_since(arrows, began):
         seen.setdefault((arrow, exchange["name"]), []).append(exchange)
     return seen
 
 
-def regular(seen: dict[Key, list[Exchange]]) -> dict[Key, Exchange]:
+def recurring_calls(seen: dict[Key, list[Exchange]]) -> dict[Key, Exchange]:
     return {key: own[0] for key, own in seen.items() if own[-1]["began"] - own[0]["began"] >= MIN_PERIOD * NS}
 
 
 def note_shared(of_journeys: Sequence[Traced], background: Sequence[Traced], idle: Collection[Key]) -> None:
-    """A fault finds its call by the name, unless that has the mark of the pass."""
+    """Marks the calls that are made both for a journey and without one, since a fault finds its call by name."""
     own = {(traced.arrow, traced.name) for traced in of_journeys}
     for traced in (*of_journeys, *background):
         key = traced.arrow, traced.name
         traced.has_namesakes = key in idle and key in own
 
 
-def in_background(key: Key, exchange: Exchange) -> Traced:
-    """What counts is whether the loop survives an error, so the faults on responses would add nothing."""
+def trace_background_call(key: Key, exchange: Exchange) -> Traced:
+    """Returns a background call with the faults to try. Only its loop's survival counts, so none is on responses."""
     arrow, name = key
     faults = [REQUEST_LOST, *[SERVER_ERROR] * exchange["refusable"]]
     shown = "Background call" if arrow.spec["hides_names"] or not name else name
-    return Traced(_call(arrow, "", shown, exchange, faults), arrow, None, name)
+    return Traced(_new_call(arrow, "", shown, exchange, faults), arrow, None, name)
 
 
-def reset_of(arrow: Arrow, visitor: Visitor, name: str) -> Traced:
-    """Stands for the reset of the arrow's open connections."""
+def reset_as_call(arrow: Arrow, visitor: Visitor, name: str) -> Traced:
+    """Returns a stand-in call for the reset of the arrow's open connections."""
     none = Exchange(
         name="", protocol="", writes=False, refusable=False, marked=False, began=0, ended=0, hit=0
     )
-    return Traced(_call(arrow, visitor.journey.name, name, none, [REQUEST_LOST]), arrow, visitor, "")
+    return Traced(_new_call(arrow, visitor.journey.name, name, none, [REQUEST_LOST]), arrow, visitor, "")
 
 
 async def trace(visitor: Visitor, arrows: Sequence[Arrow], idle: Idle) -> list[Traced]:
     """Returns the calls that each pass makes, in order. Notes the arrows on which the passes differ."""
     traces: list[tuple[Visit, list[tuple[Arrow, Exchange]]]] = []
     for _ in range(MAX_PASSES):
-        if one := await _one_pass(visitor, arrows, idle):
+        if one := await _trace_one_pass(visitor, arrows, idle):
             traces = [*traces, one][-TRACES:]
             visitor.learn(one[0])
-        if len(traces) == TRACES and not _differing(traces):
+        if len(traces) == TRACES and not _arrows_that_differ(traces):
             break
-    for arrow in _differing(traces) if len(traces) == TRACES else arrows:
+    for arrow in _arrows_that_differ(traces) if len(traces) == TRACES else arrows:
         arrow.state["is_steady"] = False
-    return list(_common(visitor, traces)) if len(traces) == TRACES else []
+    return list(_calls_in_every_pass(visitor, traces)) if len(traces) == TRACES else []
 
 
-async def _one_pass(
+async def _trace_one_pass(
     visitor: Visitor, arrows: Sequence[Arrow], idle: Idle
 ) -> tuple[Visit, list[tuple[Arrow, Exchange]]] | None:
-    """Reads the effects only afterwards, since an application may make calls to list them."""
+    """Sends a pass and returns it with its calls, or None if it failed. It reads the effects only afterwards, since an
+    application may make calls to list them.
+    """
     visit = visitor.new()
     await asyncio.gather(*(arrow.aim(None, visit.mark) for arrow in arrows))
     if not (await visitor.send(visit)).outcome.ok or visit.trail.blame:
@@ -120,7 +123,9 @@ async def _one_pass(
     await asyncio.sleep(visitor.delay)
     while True:
         await asyncio.sleep(2 * POLL_INTERVAL)
-        own = ownership.of_pass(await exchanges(arrows, visit.began), idle, visit.began, visit.ended)
+        own = ownership.calls_of_pass(
+            await exchanges_since(arrows, visit.began), idle, visit.began, visit.ended
+        )
         latest = max([visit.ended, *(each["began"] for _, each in own)])
         if now_ns() > min(latest + QUIET * NS, visit.ended + (visitor.delay + MAX_AFTERMATH) * NS):
             break
@@ -131,17 +136,17 @@ async def _one_pass(
     return visit, own
 
 
-def _differing(traces: Sequence[tuple[Visit, list[tuple[Arrow, Exchange]]]]) -> set[Arrow]:
-    """A loop may grow from pass to pass. Exchanges without a name can only be counted."""
+def _arrows_that_differ(traces: Sequence[tuple[Visit, list[tuple[Arrow, Exchange]]]]) -> set[Arrow]:
+    """Returns the arrows whose calls differ between passes. A loop may grow, but unnamed calls can only be counted."""
     counts = [Counter((arrow, each["name"]) for arrow, each in own) for _, own in traces]
     keys = {key for own in counts for key in own}
     return {key[0] for key in keys if len({min(own[key], 1) if key[1] else own[key] for own in counts}) > 1}
 
 
-def _common(
+def _calls_in_every_pass(
     visitor: Visitor, traces: Sequence[tuple[Visit, list[tuple[Arrow, Exchange]]]]
 ) -> Iterator[Traced]:
-    """A loop of equal calls counts as its first and its last."""
+    """Yields the calls that all traced passes make, in order. A loop of equal calls counts as its first and last."""
     samples: dict[tuple[Key, int], list[tuple[Visit, Exchange]]] = {}
     for visit, own in reversed(traces):
         numbers: Counter[Key] = Counter()
@@ -171,8 +176,12 @@ def _common(
             unfit += [RESPONSE_LOST, RESPONSE_CUT]
         if name == smtp.START:  # clients accept half of a 354, and so lose the mail's request
             unfit.append(RESPONSE_CUT)
-        title = _shown(name, values) if name and not arrow.spec["hides_names"] else f"Call {places[arrow]}"
-        call = _call(arrow, visitor.journey.name, title, exchange, [f for f in CALL_FAULTS if f not in unfit])
+        title = (
+            _mask_values(name, values) if name and not arrow.spec["hides_names"] else f"Call {places[arrow]}"
+        )
+        call = _new_call(
+            arrow, visitor.journey.name, title, exchange, [f for f in CALL_FAULTS if f not in unfit]
+        )
         shown[arrow, title] += 1
         call["number"], call["repeats"], call["pass_took"] = shown[arrow, title], repeats[key, number], took
         call["at"] = median((each["began"] - visit.began) / NS for visit, each in seen)
@@ -191,7 +200,7 @@ def _common(
         yield traced
 
 
-def _call(arrow: Arrow, journey: str, name: str, exchange: Exchange, faults: list[str]) -> Call:
+def _new_call(arrow: Arrow, journey: str, name: str, exchange: Exchange, faults: list[str]) -> Call:
     return {
         "id": next(_ids),
         "arrow": arrow.state["id"],
@@ -210,27 +219,28 @@ def _call(arrow: Arrow, journey: str, name: str, exchange: Exchange, faults: lis
 
 
 def _values_of(visitor: Visitor) -> set[str]:
-    """A value that is a plain word looks like a part of a name. Those of the journey and its user are known."""
+    """Returns the values that the journey and its user send, since a plain word could pass for part of a name."""
     player = visitor.track.player
     bodies = [(each.json, each.form) for each in visitor.journey.requests]
     return {
         *player.context.secrets(player.users[0], {}),
         *map(str, player.users[0].values.values()),
-        *_texts(bodies),
+        *_texts_without_secrets(bodies),
     }
 
 
-def _texts(value: object) -> Iterator[str]:
+def _texts_without_secrets(value: object) -> Iterator[str]:
     if isinstance(value, str) and not templates.has_secret(value):
         yield value
     elif isinstance(value, dict):
-        yield from _texts(list(value.values()))
+        yield from _texts_without_secrets(list(value.values()))
     elif isinstance(value, list | tuple):
         for part in value:
-            yield from _texts(part)
+            yield from _texts_without_secrets(part)
 
 
-def _shown(name: str, values: set[str]) -> str:
+def _mask_values(name: str, values: set[str]) -> str:
+    """Returns the call's name with `?` in place of each part that is one of the `values`."""
     return re.sub(
         r"(?<=[/:])[^/: ;]+|(?<= )[^/: ;]+(?=:)", lambda part: "?" if part[0] in values else part[0], name
     )

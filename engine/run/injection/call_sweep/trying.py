@@ -10,7 +10,7 @@ from engine.judge.calls.call_table import blind_spots
 from engine.judge.result_parts import traced_calls
 from engine.proxy import cuts
 from engine.proxy.call_tracing import ENCRYPTED, Aim
-from engine.run.injection.call_sweep.arrows import Arrow, Recorder, exchanges
+from engine.run.injection.call_sweep.arrows import Arrow, Recorder, exchanges_since
 from engine.run.injection.call_sweep.left_writes import LeftWrites
 from engine.run.injection.call_sweep.ownership import Key
 from engine.run.injection.call_sweep.tracing import Traced
@@ -34,7 +34,7 @@ class Trier:
         self._ids = count(1)
         self._open: dict[Visitor, list[tuple[Try, Visit]]] = {}
 
-    def blank(self, traced: Traced, fault: str, status: int = 0, times: int = 1) -> Try:
+    def new_try(self, traced: Traced, fault: str, status: int = 0, times: int = 1) -> Try:
         steps = traced.visitor.journey.steps if traced.visitor else ()
         return {
             "id": next(self._ids),
@@ -60,8 +60,8 @@ class Trier:
             "broken": "",
         }
 
-    async def of_pass(self, traced: Traced, tried: Try, *, isolated: bool) -> None:
-        """Raises Stop where the time runs out."""
+    async def try_in_pass(self, traced: Traced, tried: Try, *, isolated: bool) -> None:
+        """Fails one call of a new pass, and records the answer and the effects. Raises Stop if the time runs out."""
         visitor = traced.visitor
         assert visitor
         visit = visitor.new()
@@ -70,7 +70,7 @@ class Trier:
             await asyncio.sleep(ISOLATION)
         await visitor.wait_for_turn()
         tried["mark"], tried["began"], tried["is_isolated"] = visit.mark, now_ns(), isolated
-        await traced.arrow.aim(_aim(traced, tried), visit.mark)
+        await traced.arrow.aim(_build_aim(traced, tried), visit.mark)
         had_proxy = not traced.arrow.lacks_proxy
         await visitor.send(visit)
         is_late = (
@@ -115,9 +115,11 @@ class Trier:
         self._recorder.write("try", tried)
 
     async def _check_cut(self, traced: Traced, tried: Try, visit: Visit, *, is_late: bool) -> None:
-        """A caller that succeeds with a part of a stream, and does not ask again, may have stored that part."""
+        """Marks a try with a cut response as unverified where needed. A caller that succeeds with a part of a stream, and
+        does not ask again, may have stored that part.
+        """
         assert traced.visitor
-        cut, is_repeated = await _cut_of(traced, tried, NEXT_HIT * is_late)
+        cut, is_repeated = await _wait_for_cut(traced, tried, NEXT_HIT * is_late)
         is_silent = traced.visitor.hides_a_problem(visit)
         _note_shortened(traced.visitor, tried, visit)
         if cut == cuts.NO_BODY:
@@ -140,7 +142,7 @@ class Trier:
             tried["again"] = visitor.reply(visitor.failed)
 
     def _cut_short(self, tried: Try) -> None:
-        """Keeps the try, since an exit during it explains the wait."""
+        """Records a try whose time ran out, since an exit during it explains the wait."""
         tried["ended"], tried["is_cut_short"], tried["again"] = now_ns(), True, None
         self._recorder.write("try", tried)
 
@@ -157,7 +159,8 @@ class Trier:
         tried["is_hit"] = hits > 0
 
     async def _send_again(self, visitor: Visitor, tried: Try, visit: Visit) -> None:
-        """Not where an effect lacks one that it requires: the retry would hide that.
+        """Sends a failed pass again, as its user would, unless an effect lacks one that it requires: a retry would hide
+        that. A stored write keeps its form, whose token may be its key. Others get a new form.
 
         A write that was stored is sent with the same form, whose token may be its key. Others get a new form.
         """
@@ -180,7 +183,7 @@ class Trier:
                 return
 
     async def send_refused_again(self) -> None:
-        """A lock on the first request may have expired by now."""
+        """Sends the passes once more whose retry was refused, since a lock on the first request may have expired."""
         for visitor, own in self._open.items():
             for tried, visit in own:
                 is_refused = tried["again"] and not tried["again"]["acknowledged"] and not tried["broken"]
@@ -189,7 +192,7 @@ class Trier:
                     self._recorder.write("try", tried)
 
     async def read(self, visitor: Visitor, *, all_pages: bool = False) -> None:
-        """Brings the effects of all its tries up to date."""
+        """Reads the journey's effects, and updates all of the visitor's tries with them."""
         own, began = self._open.get(visitor, []), now_ns()
         if not visitor.journey.effects:
             return
@@ -199,8 +202,10 @@ class Trier:
         for tried, visit in own if is_read else own[-1:]:
             before = dict(tried)
             if is_read:
-                _count(visitor, tried, visit)
-            tried["is_settled"] = is_read and (not _is_open(tried) or began > tried["ended"] + patience * NS)
+                _count_effects(visitor, tried, visit)
+            tried["is_settled"] = is_read and (
+                not _awaits_effects(tried) or began > tried["ended"] + patience * NS
+            )
             if tried != before:
                 self._recorder.write("try", tried)
 
@@ -214,16 +219,16 @@ class Trier:
                     break
                 await asyncio.sleep(0.5)
 
-    async def of_background(self, traced: Traced, tried: Try, regular: Collection[Key]) -> None:
-        """The loop has stopped if one of the arrow's regular calls no longer comes. Raises Stop."""
-        await traced.arrow.aim(_aim(traced, tried))
+    async def try_in_background(self, traced: Traced, tried: Try, regular: Collection[Key]) -> None:
+        """Fails one background call, and notes a stopped loop if a regular call no longer comes. Raises Stop."""
+        await traced.arrow.aim(_build_aim(traced, tried))
         await self._wait_for_hits(traced, tried, NEXT_HIT)
         if traced.is_shared:
             tried["unverified"] = traced_calls.OTHER_TRAFFIC
         since, awaited = now_ns(), {key for key in regular if key[0] is traced.arrow}
         while tried["is_hit"] and awaited:
             await asyncio.sleep(2 * POLL_INTERVAL)
-            awaited -= {(arrow, each["name"]) for arrow, each in await exchanges(self._arrows, since)}
+            awaited -= {(arrow, each["name"]) for arrow, each in await exchanges_since(self._arrows, since)}
             tried["outage"] = (now_ns() - since) / NS
             if awaited and tried["outage"] >= PATIENCE:
                 tried["broken"] = "background"
@@ -238,7 +243,7 @@ class Trier:
 
 
 def _may_cut_the_head(traced: Traced) -> bool:
-    """That does not matter where the tries only repeat the faults that showed a finding."""
+    """Returns whether TLS hides where the cut fell. That doesn't matter if the tries only repeat a finding's faults."""
     arrow = traced.arrow
     return (
         traced.call.get("unread") == ENCRYPTED and arrow.spec["may_stream"] and not arrow.state["is_narrowed"]
@@ -247,12 +252,17 @@ def _may_cut_the_head(traced: Traced) -> bool:
 
 def _note_shortened(visitor: Visitor, tried: Try, visit: Visit) -> None:
     is_cut = tried["fault"] == RESPONSE_CUT and tried["is_hit"]
-    if is_cut and tried["first"] and visitor.hides_a_problem(visit) and (request := visitor.shortened(visit)):
+    if (
+        is_cut
+        and tried["first"]
+        and visitor.hides_a_problem(visit)
+        and (request := visitor.first_shortened_answer(visit))
+    ):
         tried["first"]["loss"], tried["first"]["request"] = blind_spots.SHORTENED, request
 
 
-async def _cut_of(traced: Traced, tried: Try, patience: float) -> tuple[str, bool]:
-    """What the cut has met, and whether the caller made the call again. A worker gets `patience` seconds for that."""
+async def _wait_for_cut(traced: Traced, tried: Try, patience: float) -> tuple[str, bool]:
+    """Returns what the cut has met, and whether the caller called again. A worker gets `patience` seconds for that."""
     end = now_ns() + int((patience + cuts.PATIENCE) * NS)
     while True:
         own = [each for each in await traced.arrow.since(tried["began"]) if each["name"] == traced.name]
@@ -267,7 +277,7 @@ async def _cut_of(traced: Traced, tried: Try, patience: float) -> tuple[str, boo
         await asyncio.sleep(POLL_INTERVAL)
 
 
-def _aim(traced: Traced, tried: Try) -> Aim:
+def _build_aim(traced: Traced, tried: Try) -> Aim:
     return {
         "name": traced.name,
         "how": tried["fault"],
@@ -278,8 +288,10 @@ def _aim(traced: Traced, tried: Try) -> Aim:
     }
 
 
-def _count(visitor: Visitor, tried: Try, visit: Visit) -> None:
-    """An effect that finds a pass by an id can't see one that failed before it had the id."""
+def _count_effects(visitor: Visitor, tried: Try, visit: Visit) -> None:
+    """Notes in the try which effects are present, missing, repeated or alone. One that finds a pass by an ID can't see a
+    pass that failed before it had the ID.
+    """
     journey, track = visitor.journey, visitor.track
     is_done = any(reply and reply["acknowledged"] for reply in (tried["first"], tried["again"]))
     counts = {
@@ -302,6 +314,6 @@ def _count(visitor: Visitor, tried: Try, visit: Visit) -> None:
     }
 
 
-def _is_open(tried: Try) -> bool:
+def _awaits_effects(tried: Try) -> bool:
     is_awaited = tried["again"] or (tried["first"] and tried["first"]["acknowledged"])
     return bool(tried["alone"] or (is_awaited and tried["missing"]))

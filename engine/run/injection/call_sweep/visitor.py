@@ -91,6 +91,7 @@ class Visitor:
         self._entries: dict[int, set[int | None]] = {}  # by step, the lengths of its answers without a fault
 
     def new(self) -> Visit:
+        """Returns a new pass with its own mark, which the run's own data checks ignore."""
         number = self.track.marks.number(self.track.unique_now())
         for effect in self.track.effects:
             effect.ignored.add(number)
@@ -124,39 +125,39 @@ class Visitor:
             if trail.answer and i in self._shapes and len(known := self._entries.setdefault(i, set())) < 2:
                 known.add(self._shapes[i].entries(trail.answer))
 
-    def _loss(self, i: int, answer: Response, shape: int) -> str:
+    def _name_lost_content(self, i: int, answer: Response, shape: int) -> str:
         if loss := next((name for name, bits in LOSSES.items() if shape & bits & ~self._varying[i]), ""):
             return loss
         usual, *others = self._entries.get(i, {None})
         entries = self._shapes[i].entries(answer) if usual and not others else None
         return checks.ENTRIES if usual and entries is not None and entries < usual else ""
 
-    def _answers(self, visit: Visit) -> list[tuple[int, trails.Trail, Response]]:
-        """Those with an undisturbed one to compare, and the number of their step."""
+    def _comparable_answers(self, visit: Visit) -> list[tuple[int, trails.Trail, Response]]:
+        """Returns the step's number, trail and answer for each answer that has an undisturbed one to compare."""
         steps = enumerate(visit.trail.steps or ())
         return [(i, step, step.answer) for i, step in steps if step.answer and i in self._texts]
 
     def hides_a_problem(self, visit: Visit) -> bool:
-        """Whether the pass was answered, and no answer tells the user that anything went wrong."""
-        answers = self._answers(visit)
+        """Returns whether the pass was answered, and no answer tells the user that anything went wrong."""
+        answers = self._comparable_answers(visit)
         return (visit.outcome.ok or 0 < visit.status < 300) and all(
             self._shapes[i].looks_usual(answer) and not self._texts[i].have_a_notice(answer)
             for i, _, answer in answers
         )
 
-    def shortened(self, visit: Visit) -> FailedPass | None:
-        """The first answer with only a part of its usual text."""
-        for i, step, answer in self._answers(visit):
+    def first_shortened_answer(self, visit: Visit) -> FailedPass | None:
+        """Returns the first answer of the pass that has only a part of its usual text."""
+        for i, step, answer in self._comparable_answers(visit):
             if self._texts[i].are_shortened(answer):
                 return self.track.failures.shown_answer(visit.began, visit.ended, i, step)
         return None
 
     def is_short_without_fault(self) -> bool:
-        """Whether the latest check of health also got less text. A page may change as its data grows."""
-        return self._healthy is not None and self.shortened(self._healthy) is not None
+        """Returns whether the latest good pass also got less text. A page may change as its data grows."""
+        return self._healthy is not None and self.first_shortened_answer(self._healthy) is not None
 
     def _lacks_own_write(self, visit: Visit) -> bool:
-        """Whether a step that reads the pass's mark back failed on an answer that looks good."""
+        """Returns whether a step that reads the pass's mark back failed on an answer that looks good."""
         i, answer = visit.outcome.request - len(self.journey.setup), visit.trail.answer
         if not (visit.outcome.acknowledged and answer and i in self._shapes):
             return False
@@ -165,13 +166,14 @@ class Visitor:
         return is_of_mark and not (step.changes_data or step.poll) and self._shapes[i].looks_usual(answer)
 
     def reply(self, visit: Visit, *, compares: bool = True) -> Reply:
+        """Returns what the user got from the pass. If it `compares`, that includes content that the answers lack."""
         outcome, trail, failures = visit.outcome, visit.trail, self.track.failures
         loss, request = "", None if outcome.ok else failures.shown(visit.began, visit.ended, outcome, trail)
         for i, step in enumerate(trail.steps or () if compares and outcome.ok else ()):
             if step.answer and i in self._shapes:
                 if (shape := self._shapes[i].of(step.answer)) is None:  # a queued write
                     break
-                if loss := self._loss(i, step.answer, shape):
+                if loss := self._name_lost_content(i, step.answer, shape):
                     request = failures.shown_answer(visit.began, visit.ended, i, step)
                     break
         if compares and not outcome.ok and self._lacks_own_write(visit):
@@ -202,7 +204,7 @@ class Visitor:
         return True
 
     async def has_arrived(self, numbers: Sequence[int]) -> bool:
-        """Whether each effect lists one of these passes."""
+        """Returns whether each effect lists one of these passes."""
         if not await self.read(numbers) or not all(any(own[n] for n in numbers) for own in self.counts):
             return False
         if self._first is None:

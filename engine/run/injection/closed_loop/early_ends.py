@@ -43,7 +43,7 @@ class EarlyEnds:
             self._journeys.close_loop(0)
 
     def begin_recovery(self, windows: Sequence[FaultWindow], at: int) -> None:
-        """A fault that has waited in vain for its conditions is suspicious, and gets the whole recovery."""
+        """Starts a closed loop to end the recovery early, unless the fault waited in vain for its conditions."""
         last = max(windows, key=lambda window: window.injected_at or 0, default=None)
         if not (self.is_on and last and self._observers.prober) or _has_reached_limit(last):
             return
@@ -77,7 +77,7 @@ class EarlyEnds:
         if not has_enough or now_ns() < since + span * NS:
             return 0.0
         journeys = self._metrics.journeys
-        is_slow = journeys.has_backlog(0.0) or journeys.unsteady(0.0)
+        is_slow = journeys.has_backlog(0.0) or journeys.steady_state_problems(0.0)
         return 0.0 if is_slow else span
 
 

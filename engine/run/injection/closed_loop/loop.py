@@ -44,11 +44,11 @@ class ClosedLoop:
 
     @property
     def is_sending(self) -> bool:
-        """Whether its open pass stands in for one that is due. Passes that overlap would mix up their calls."""
+        """Returns whether the loop's open pass stands in for one that is due. Overlapping passes would mix their calls."""
         return now_ns() < self._slow_at
 
     def note(self, track: Track, began: int, took: int, outcome: Pass) -> None:
-        """Takes each pass that has ended, also the scheduled ones."""
+        """Counts any pass that has ended, and stops the loop if it was slow, rate-limited or failed unexpectedly."""
         self._began[track] = max(self._began[track], began)
         if began < self._since or not self._left[track]:
             return
@@ -61,8 +61,8 @@ class ClosedLoop:
 
     async def _keep_sending(self) -> None:
         while waiting := +self._left:
-            track = min(waiting, key=self._earliest)
-            if self._is_busy() or now_ns() < self._earliest(track):
+            track = min(waiting, key=self._earliest_next_pass)
+            if self._is_busy() or now_ns() < self._earliest_next_pass(track):
                 await asyncio.sleep(POLL_INTERVAL)  # until no pass is open, and the journey's turn has come
                 continue
             self._slow_at = now_ns() + SLOW * min(map(_interval, self._tracks))
@@ -71,5 +71,5 @@ class ClosedLoop:
             finally:
                 self._slow_at = 0.0
 
-    def _earliest(self, track: Track) -> float:
+    def _earliest_next_pass(self, track: Track) -> float:
         return self._began[track] + _interval(track) / MAX_SPEED_UP

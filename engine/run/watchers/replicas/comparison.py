@@ -29,7 +29,7 @@ class Difference(NamedTuple):
 
 
 def contents_of(call: Call, answer: Any) -> Contents:
-    """The part of the data that the answer to a read shows."""
+    """Returns the part of the data that the answer to a read shows, by key."""
     if call.f == "txn":
         return {key: value or None for _, key, value in answer}
     if call.key is None and isinstance(answer, dict):
@@ -62,7 +62,7 @@ class Ledger:
         return self.workload.final_calls() + [Call("read", None, key) for key in sorted(self._updated_keys)]
 
     def reads(self) -> list[Call]:
-        """The calls that together read all the data."""
+        """Returns the calls that together read all the data."""
         steps = [["r", key, None] for key in sorted(self._transaction_keys)]
         batches = [steps[start : start + KEYS_PER_READ] for start in range(0, len(steps), KEYS_PER_READ)]
         return self.final_calls() or [Call("txn", batch) for batch in batches]
@@ -71,19 +71,19 @@ class Ledger:
         if leader == replica:
             return None
         if self.workload.keeps == "set":
-            return self._of_sets(leader, replica)
+            return self._compare_sets(leader, replica)
         if self.workload.keeps == "queue":
-            return self._of_queues(leader.get(None) or [], replica.get(None) or [])
+            return self._compare_queues(leader.get(None) or [], replica.get(None) or [])
         keys = leader.keys() | replica.keys()
         differing = [key for key in keys if leader.get(key) != replica.get(key)]
         if not differing:
             return None
-        missing = sum(self._missing_at(key, leader.get(key), replica.get(key)) for key in differing)
+        missing = sum(self._count_missing_writes(key, leader.get(key), replica.get(key)) for key in differing)
         return Difference(
             missing, f"it differs from the leader in {len(differing):,} of {count(len(keys), 'key')}"
         )
 
-    def _of_sets(self, leader: Contents, replica: Contents) -> Difference | None:
+    def _compare_sets(self, leader: Contents, replica: Contents) -> Difference | None:
         expected, found = set(leader.get(None) or ()), set(replica.get(None) or ())
         lacking, surplus = expected - found, found - expected
         differing = [key for key in self._updated_keys if leader.get(key) != replica.get(key)]
@@ -94,35 +94,35 @@ class Ledger:
             parts.append(f"has {count(len(surplus), 'element')} that the leader lacks")
         if differing:
             parts.append(f"differs from the leader in {count(len(differing), 'updated key')}")
-        missing = self._acknowledged(None, lacking)
-        missing += sum(self._acknowledged(key, {leader.get(key)} & {NEW_VALUE}) for key in differing)
+        missing = self._count_acknowledged(None, lacking)
+        missing += sum(self._count_acknowledged(key, {leader.get(key)} & {NEW_VALUE}) for key in differing)
         return Difference(missing, f"it {' and '.join(parts)}") if parts else None
 
-    def _of_queues(self, leader: list[Any], replica: list[Any]) -> Difference | None:
-        """Only missing messages count: a drained queue can't be read again to rule out a late operation."""
-        missing = self._acknowledged(None, set(leader).difference(replica))
+    def _compare_queues(self, leader: list[Any], replica: list[Any]) -> Difference | None:
+        """Counts only missing messages: a drained queue can't be reread to rule out a late operation."""
+        missing = self._count_acknowledged(None, set(leader).difference(replica))
         return (
             Difference(missing, f"it lacks {count(missing, 'message')} that the leader has")
             if missing
             else None
         )
 
-    def _missing_at(self, key: str | None, leader: Any, replica: Any) -> int:
-        """Counts only the writes that the leader's value still shows."""
+    def _count_missing_writes(self, key: str | None, leader: Any, replica: Any) -> int:
+        """Counts the acknowledged writes to `key` that the leader's value shows and the replica's lacks."""
         match self.workload.keeps:
             case "list-append":
-                return self._acknowledged(key, set(leader or ()).difference(replica or ()))
+                return self._count_acknowledged(key, set(leader or ()).difference(replica or ()))
             case "kv":
-                return self._acknowledged(key, _pieces(leader) - _pieces(replica))
+                return self._count_acknowledged(key, _appended_values(leader) - _appended_values(replica))
             case "register" | "cas-register" | "rw-register" if isinstance(leader, int):
                 has_later_write = isinstance(replica, int) and replica > leader
-                return 0 if has_later_write else self._acknowledged(key, {leader})
+                return 0 if has_later_write else self._count_acknowledged(key, {leader})
         return 0
 
-    def _acknowledged(self, key: str | None, values: set[Any]) -> int:
+    def _count_acknowledged(self, key: str | None, values: set[Any]) -> int:
         return sum((key, str(value)) not in self._unacknowledged for value in values)
 
 
-def _pieces(text: str | None) -> set[str]:
-    """The values that were put and appended to make this text."""
+def _appended_values(text: str | None) -> set[str]:
+    """Returns the values that were put and appended to make this text."""
     return {f"{piece};" for piece in (text or "").split(";") if piece}

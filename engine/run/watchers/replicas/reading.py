@@ -44,26 +44,26 @@ class ReplicaCheck:
         self._is_over = False
 
     async def read_before_drain(self) -> None:
-        """The final read of a queue empties its replicas too, so they are read first."""
+        """Reads the replicas of a queue now, because its final read empties them too."""
         copies = self._early_copies = {}
 
         async def keep_copy(node: str) -> None:
-            async with await self._open(node) as session:
+            async with await self._open_replica(node) as session:
                 copies[node] = await self._read_replica(session)
 
         await self._visit_in_time(keep_copy)
 
     async def compare(self, leader: Contents) -> list[ReplicaState]:
-        """`leader` has the answers to the final calls, if the workload has any. Empty without replicas."""
+        """Returns the state of each replica. `leader` has the answers to the workload's final calls, if any."""
         self._final = leader
         if self._early_copies is None:
             await self._visit_in_time(self._compare)
         else:
             for node, copy in self._early_copies.items():
-                self._conclude(node, self.ledger.difference(leader, copy))
+                self._record_difference(node, self.ledger.difference(leader, copy))
         why = "the run was stopped first" if self.hurry.is_set() else f"not read within {TOTAL_TIMEOUT:g} s"
         for node in set(self._holders) - self._states.keys():
-            self._note(node, "unread", why)
+            self._set_state(node, "unread", why)
         return [self._states[node] for node in self._holders]
 
     async def _visit_in_time(self, visit: Callable[[str], Awaitable[None]]) -> None:
@@ -76,16 +76,16 @@ class ReplicaCheck:
         hurried.cancel()
 
     async def _visit_holders(self, visit: Callable[[str], Awaitable[None]]) -> None:
-        if await self._persist(self._find_holders, self._holders):
+        if await self._retry(self._find_holders, self._holders):
             self._states.clear()
-            await asyncio.gather(*(self._persist(partial(visit, node), [node]) for node in self._holders))
+            await asyncio.gather(*(self._retry(partial(visit, node), [node]) for node in self._holders))
 
     async def _find_holders(self) -> None:
         async with asyncio.timeout(REACH_TIMEOUT):
             holders = await self.dataset.holders()
         self._holders = holders if len(holders) > 1 and self._reads else []
 
-    async def _persist(self, attempt: Callable[[], Awaitable[None]], nodes: list[str]) -> bool:
+    async def _retry(self, attempt: Callable[[], Awaitable[None]], nodes: list[str]) -> bool:
         """Repeats `attempt` while that may help. Each failure becomes the state of `nodes`."""
         began, delay = time.monotonic(), FIRST_RETRY
         failing_since = None
@@ -111,18 +111,18 @@ class ReplicaCheck:
             if self._is_over:
                 return False
             for node in nodes:
-                self._note(node, state, why)
+                self._set_state(node, state, why)
             if self.hurry.is_set() or time.monotonic() >= end:
                 return False
             await asyncio.sleep(delay)
             delay = min(2 * delay, LAST_RETRY)
 
     async def _compare(self, node: str) -> None:
-        """A difference counts only if the leader had the same data before the catch-up and after the read."""
+        """Compares one replica with the leader. A difference counts only if the leader's data stayed the same."""
         if node not in self._expected:
             self._expected[node] = self._final or await self._read_leader()
         leader = self._expected[node]
-        async with await self._open(node) as session:
+        async with await self._open_replica(node) as session:
             difference = self.ledger.difference(leader, await self._read_replica(session))
             if difference:
                 await asyncio.sleep(CONFIRM_DELAY)
@@ -131,9 +131,9 @@ class ReplicaCheck:
             self._expected[node] = await self._read_leader()
             if self.ledger.difference(leader, self._expected[node]):
                 raise _StillChanging("the leader's data was still changing")
-        self._conclude(node, difference)
+        self._record_difference(node, difference)
 
-    async def _open(self, node: str) -> Session:
+    async def _open_replica(self, node: str) -> Session:
         try:
             async with asyncio.timeout(REACH_TIMEOUT):
                 return await self.dataset.replica(node)
@@ -144,7 +144,7 @@ class ReplicaCheck:
             raise
 
     async def _refuse_delayed(self, node: str) -> None:
-        """A replica that is late on purpose is not waited for."""
+        """Raises Unsupported for a replica that is late on purpose, so that it is not waited for."""
         from engine.inspection import follower_kinds  # not above: most runs have no replica that is behind
 
         if (follower := await follower_kinds.ask(self.dataset.target.node(node))).delay:
@@ -152,27 +152,27 @@ class ReplicaCheck:
 
     async def _read_leader(self) -> Contents:
         async with self.dataset.session(next(self.dataset.attempts), last=True) as session:
-            return await self._read(session)
+            return await self._read_contents(session)
 
     async def _read_replica(self, session: Session) -> Contents:
         try:
-            return await self._read(session)
+            return await self._read_contents(session)
         except Gone:
             return {}
 
-    async def _read(self, session: Session) -> Contents:
+    async def _read_contents(self, session: Session) -> Contents:
         contents: Contents = {}
         for call in self._reads:
             contents |= contents_of(call, (await session.call(call)).value)
         return contents
 
-    def _conclude(self, node: str, difference: Difference | None) -> None:
+    def _record_difference(self, node: str, difference: Difference | None) -> None:
         if difference:
-            self._note(node, "differs", difference.why, difference.missing)
+            self._set_state(node, "differs", difference.why, difference.missing)
         else:
-            self._note(node, "same", "")
+            self._set_state(node, "same", "")
         if node in self._last_behind:
             self._states[node]["caught_up_ns"] = self._last_behind[node]
 
-    def _note(self, node: str, state: str, why: str, missing: int = 0) -> None:
+    def _set_state(self, node: str, state: str, why: str, missing: int = 0) -> None:
         self._states[node] = {"node": node, "state": state, "missing": missing, "why": why}

@@ -24,7 +24,7 @@ class GroupCoordinatorKilled(Question):
     traits = Trait.ENDS_NODE | Trait.KILLS
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        service, facts = subject.service, kinds.of(subject.service.checked_as)
+        service, facts = subject.service, kinds.facts_of(subject.service.checked_as)
         if kafka_names.COORDINATOR not in facts.duties or len(service.nodes) < 2 or not subject.has_callers:
             return []
         words = _coordinators(subject) if subject.is_live else [kafka_names.COORDINATOR]
@@ -42,7 +42,7 @@ class GroupCoordinatorKilled(Question):
 
 
 def _coordinators(subject: Subject) -> list[str]:
-    """Returns the word for one group on each broker that coordinates any."""
+    """Returns a node selector for one group on each coordinating broker, up to MAX_KILLS."""
     wanted = str(subject.service.connection.options.get("group", "")).split()
     by_node: dict[str, str] = {}
     for word, node in duties.holders(subject.service).items():

@@ -36,7 +36,7 @@ class KafkaLag(Collector):
         return bool(_clusters(services, others))
 
     def poll(self, watched: WatchedNode) -> None:
-        """Also measures the services that the node depends on, once for all nodes."""
+        """Measures the lag in the node's Kafka service and in those that it depends on, once for all nodes."""
         for service in _clusters([watched.target], watched.services):
             if service.name not in watched.shared:
                 watched.shared[service.name] = _Watch(watched, service)
@@ -44,7 +44,7 @@ class KafkaLag(Collector):
                 watched.shared[service.name].poll()
 
     def finish(self, watched: WatchedNode) -> None:
-        """The last poll is recent enough."""
+        """Does nothing, since the last poll is recent enough."""
 
     def summarize(self, recording: NodeRecording) -> list[Json]:
         start = min((fault["injected_at"] for fault in recording.faults), default=0.0)
@@ -67,14 +67,14 @@ class KafkaLag(Collector):
                     "caught_up_at": next(caught_up, None),
                     "last": lags[-1][0],
                     "last_at": lags[-1][1],
-                    **_course(group, recording.entries),
+                    **_summarize_group(group, recording.entries),
                 }
             )
         return rows
 
 
-def _course(group: str, entries: Sequence[Entry]) -> Json:
-    """Returns what happened to the group apart from its lag. The recordings of earlier releases have only that."""
+def _summarize_group(group: str, entries: Sequence[Entry]) -> Json:
+    """Returns the group's coordinators, offset replicas and commit stops. Older recordings have only the lag."""
     own = [Entry(at, data["groups"][group]) for at, data in entries if group in data.get("groups", ())]
     setup = next((data for _, data in reversed(own) if "replicas" in data), {})
     moves = (
@@ -90,11 +90,11 @@ def _course(group: str, entries: Sequence[Entry]) -> Json:
         "replicas": setup.get("replicas", []),
         "min_in_sync": setup.get("min_in_sync", 1),
         "coordinators": [{"at": at, "node": data["node"]} for at, data in moves],
-        "stops": [stop for stop in _stops(commits) if stop["end"] - stop["start"] >= MIN_STOP],
+        "stops": [stop for stop in _find_commit_stops(commits) if stop["end"] - stop["start"] >= MIN_STOP],
     }
 
 
-def _stops(commits: Sequence[tuple[float, int, int]]) -> Iterator[Json]:
+def _find_commit_stops(commits: Sequence[tuple[float, int, int]]) -> Iterator[Json]:
     """Yields each time in which records waited and none was committed. A reading has a time, the offsets' sum and the lag."""
     stop: Json = {}
     for (before, earlier, _), (at, total, lag) in pairwise(commits):
@@ -149,7 +149,7 @@ class _Watch:
             self._first.record({"lags": lags, "groups": states})
 
     async def _read(self, lags: dict[str, int], states: dict[str, Json]) -> None:
-        """A group has no lag in a round in which one of its leaders is down, or its coordinator is not replaced yet."""
+        """Fills in each group's lag and state. A group has no lag while a leader or its coordinator is down."""
         cluster, coordinators = self._cluster, dict[str, int]()
         known = await cluster.metadata([kafka_names.OFFSETS], self._node)
         if not self._described:  # later, a node with a fault may never answer
@@ -158,7 +158,7 @@ class _Watch:
             )
         for broker in known.brokers:
             with suppress(WireError):
-                coordinators |= dict.fromkeys(await groups.listed(cluster, known, broker), broker)
+                coordinators |= dict.fromkeys(await groups.list_groups(cluster, known, broker), broker)
         wanted = str(self._options.get("group", "")).split()
         for group in sorted(g for g in {*coordinators, *self._offsets} if g in wanted or not wanted)[
             :MAX_GROUPS
@@ -173,11 +173,13 @@ class _Watch:
     async def _state_of(
         self, group: str, coordinator: int | None, known: kafka_broker.Metadata
     ) -> Json | None:
-        """While its partition of the offsets has no leader, a group can't commit, so its last offsets still hold."""
+        """Returns the group's coordinator and offsets. While its offsets have no leader, the last ones still hold."""
         partitions = known.topics.get(kafka_names.OFFSETS)
         partition = groups.offsets_partition(group, partitions) if partitions else None
         if coordinator is not None:
-            self._offsets[group] = await groups.committed(self._cluster, known, coordinator, group)
+            self._offsets[group] = await groups.fetch_committed_offsets(
+                self._cluster, known, coordinator, group
+            )
         elif not partition or partition.leader in known.brokers:
             return None
         state: Json = {"node": self._name(coordinator), "committed": sum(self._offsets[group].values())}

@@ -106,13 +106,13 @@ class Broker:
         """Connects and logs in. Raises NotConnected."""
         try:
             if settings.user:
-                return await cls._logged_in(host, port, settings)
-            return await cls._anonymous(host, port, settings)
+                return await cls._open_with_login(host, port, settings)
+            return await cls._open_without_login(host, port, settings)
         except Lost as error:
             raise NotConnected(*error.args) from None
 
     @classmethod
-    async def _greeted(cls, host: str, port: int, settings: Settings) -> Self:
+    async def _connect_and_negotiate(cls, host: str, port: int, settings: Settings) -> Self:
         from aiokafka.protocol.admin import ApiVersionRequest
 
         try:
@@ -127,22 +127,22 @@ class Broker:
         return broker
 
     @classmethod
-    async def _anonymous(cls, host: str, port: int, settings: Settings) -> Self:
-        """A listener with SASL closes the connection without a word."""
+    async def _open_without_login(cls, host: str, port: int, settings: Settings) -> Self:
+        """Connects without a login. Raises LoginError if the listener needs SASL, which it shows by closing."""
         from aiokafka.protocol.admin import SaslHandShakeRequest
 
-        broker = await cls._greeted(host, port, settings)
+        broker = await cls._connect_and_negotiate(host, port, settings)
         try:
             broker.known = await broker.metadata([])
         except Lost:
-            with await cls._greeted(host, port, settings) as other:
+            with await cls._connect_and_negotiate(host, port, settings) as other:
                 if (await other.ask(SaslHandShakeRequest(MECHANISMS[0]))).enabled_mechanisms:
                     raise LoginError(WANTS_SASL) from None
             raise
         return broker
 
     @classmethod
-    async def _logged_in(cls, host: str, port: int, settings: Settings) -> Self:
+    async def _open_with_login(cls, host: str, port: int, settings: Settings) -> Self:
         """Tries each mechanism that the broker offers. Without TLS, PLAIN never follows a refused SCRAM."""
         from aiokafka.protocol.admin import SaslHandShakeRequest
 
@@ -152,7 +152,7 @@ class Broker:
             if name not in offered or (refusal and name == "PLAIN" and not settings.tls):
                 continue
             _first_mechanisms[key] = name  # now, since a timeout may end this attempt
-            broker = await cls._greeted(host, port, settings)
+            broker = await cls._connect_and_negotiate(host, port, settings)
             try:
                 answer = await broker.ask(SaslHandShakeRequest(name))
                 if answer.error_code == ILLEGAL_SASL_STATE:
@@ -172,7 +172,7 @@ class Broker:
         raise LoginError(Diagnosis(f"it offers SASL {', '.join(offered)}, and not {tried}", "options"))
 
     async def log_in(self, mechanism: str, settings: Settings) -> str:
-        """Why the login was refused; "" if it was not."""
+        """Logs in with one SASL mechanism. Returns why that was refused, or ""."""
         from aiokafka.conn import SaslPlainAuthenticator, ScramAuthenticator
         from aiokafka.protocol.admin import SaslAuthenticateRequest
 
@@ -215,12 +215,12 @@ class Broker:
         data = message.build_request_header(self._requests, "chaosboard").encode() + message.encode()
         try:
             self._writer.write(len(data).to_bytes(4) + data)
-            return await self._answer(message)
+            return await self._read_response(message)
         except BaseException:
             self.close()
             raise
 
-    async def _answer(self, message: Any) -> Any:
+    async def _read_response(self, message: Any) -> Any:
         try:
             size, number = struct.unpack(">II", head := await self._reader.readexactly(8))
             if size > MAX_ANSWER or number != self._requests:
@@ -236,7 +236,7 @@ class Broker:
             raise Lost(NOT_KAFKA) from None
 
     async def metadata(self, topics: list[str] | None) -> Metadata:
-        """Of these topics, or of all for None. It never creates one."""
+        """Returns the metadata of these topics, or of all for None. It never creates a topic."""
         from aiokafka.protocol.metadata import MetadataRequest
 
         answer = await self.ask(MetadataRequest(topics, allow_auto_topic_creation=False))
@@ -255,11 +255,11 @@ class Broker:
         return known
 
     async def settings(self, broker: int, *names: str) -> dict[str, str]:
-        """Raises ServerError if this is not the broker with that id, or the user may not describe the cluster."""
+        """Returns this broker's settings. Raises ServerError if it has another id, or the user lacks the right."""
         return await self._describe(BROKER_RESOURCE, str(broker), names)
 
     async def topic_settings(self, topic: str, *names: str) -> dict[str, str]:
-        """Raises ServerError if the user may not read them."""
+        """Returns the topic's settings. Raises ServerError if the user may not read them."""
         return await self._describe(TOPIC_RESOURCE, topic, names)
 
     async def _describe(self, resource: int, name: str, settings: Sequence[str]) -> dict[str, str]:

@@ -29,7 +29,7 @@ class Cluster:
 
     @asynccontextmanager
     async def at(self, address: Address) -> AsyncIterator[Broker]:
-        """A connection that serves no other request meanwhile: a broker answers in order."""
+        """Lends a pooled connection to the address for exclusive use, since a broker answers in order."""
         idle = self._idle[address]
         while idle and not idle[-1].is_open:
             idle.pop().close()
@@ -80,6 +80,7 @@ class Cluster:
             raise
 
     async def _route(self, number: int, known: Metadata) -> Address:
+        """Finds where a broker is reachable: at its advertised address, or else at a node with its id."""
         direct = asyncio.create_task(self._try_advertised(number, known))
         try:
             await asyncio.wait([direct], timeout=DETOUR_AFTER)
@@ -114,9 +115,9 @@ class Cluster:
                 with suppress(ServerError):  # a broker describes only itself
                     await broker.settings(number, "broker.id")
                     return number
-        own = await _resolved(node)
+        own = await _resolve_addresses(node)
         for other, number in advertised.items():
-            if own & await _resolved(other):
+            if own & await _resolve_addresses(other):
                 return number
         return min(brokers) if len(brokers) == 1 else None
 
@@ -137,7 +138,7 @@ def split(advertised: str) -> Address:
     return host.strip("[]"), int(port)
 
 
-async def _resolved(address: Address) -> set[Address]:
+async def _resolve_addresses(address: Address) -> set[Address]:
     try:
         return {record[4][:2] for record in await reach.resolve(*address)}
     except OSError:

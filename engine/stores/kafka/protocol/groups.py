@@ -10,7 +10,7 @@ from engine.stores.kafka.protocol.cluster import Cluster
 Committed = dict[tuple[str, int], int]  # offsets by topic and partition
 
 
-async def listed(cluster: Cluster, known: Metadata, broker: int) -> list[str]:
+async def list_groups(cluster: Cluster, known: Metadata, broker: int) -> list[str]:
     """The consumer groups that this broker coordinates, as far as the user may see them."""
     from aiokafka.protocol.admin import ListGroupsRequest
 
@@ -21,10 +21,10 @@ async def listed(cluster: Cluster, known: Metadata, broker: int) -> list[str]:
     return sorted(name for name, protocol in answer.groups if protocol in ("consumer", ""))
 
 
-async def coordinator(cluster: Cluster, known: Metadata, group: str) -> int | None:
-    """None if there is no such group. FindCoordinator is not used: it creates the topic of offsets."""
+async def find_coordinator(cluster: Cluster, known: Metadata, group: str) -> int | None:
+    """Returns the id of the group's coordinator, or None. It avoids FindCoordinator, which creates a topic."""
     for broker in known.brokers:
-        if group in await listed(cluster, known, broker):
+        if group in await list_groups(cluster, known, broker):
             return broker
     return None
 
@@ -39,7 +39,7 @@ def offsets_partition(group: str, partitions: Sequence[Partition]) -> Partition:
 
 
 async def has_members(cluster: Cluster, known: Metadata, broker: int, group: str) -> bool:
-    """Returns False for a group with the protocol of Kafka 4 too, which this request does not describe."""
+    """Returns whether the group has consumers. It is always False with Kafka 4's group protocol."""
     from aiokafka.protocol.admin import DescribeGroupsRequest
 
     async with cluster.broker(broker, known) as connection:
@@ -63,7 +63,7 @@ async def lag(cluster: Cluster, known: Metadata, offsets: Committed, topic: str 
     return sum(max(end - max(offsets.get(one[:2], 0), starts[one]), 0) for one, end in ends.items())
 
 
-async def committed(cluster: Cluster, known: Metadata, broker: int, group: str) -> Committed:
+async def fetch_committed_offsets(cluster: Cluster, known: Metadata, broker: int, group: str) -> Committed:
     from aiokafka.protocol.commit import OffsetFetchRequest
 
     async with cluster.broker(broker, known) as connection:

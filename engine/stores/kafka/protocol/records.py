@@ -42,7 +42,7 @@ def age_of(topic: str) -> float | None:
 async def append(
     leader: Broker, partition: Partition, value: bytes, acks: int = ALL, at: int | None = None
 ) -> int:
-    """The offset of the new record, whose timestamp is `at` (ms) or now. Raises WireError."""
+    """Appends a record with the timestamp `at` (ms) or now, and returns its offset. Raises WireError."""
     from aiokafka.protocol.produce import ProduceRequest
     from aiokafka.record.default_records import DefaultRecordBatchBuilder
 
@@ -112,7 +112,7 @@ async def read(leader: Broker, partition: Partition, start: int, end: int) -> li
 async def all_offsets(
     cluster: Cluster, known: Metadata, partitions: Sequence[Partition], at: int = LATEST
 ) -> dict[Partition, int]:
-    """As `offsets`, from the leader of each."""
+    """Returns each partition's first offset from the time `at` (ms) on, asking each leader."""
     found: dict[Partition, int] = {}
     for number in {partition.leader for partition in partitions}:
         led = [partition for partition in partitions if partition.leader == number]

@@ -32,7 +32,9 @@ class StoppedGroup(Rule):
         outage = diagnosis.Outage(observation.result, observation.fault)
         if weakness := outage.lost_offsets():
             is_risk = _has_work_gone_on(observation)
-            if is_risk and not isinstance(questions.named(observation.question), GroupCoordinatorKilled):
+            if is_risk and not isinstance(
+                questions.get_question(observation.question), GroupCoordinatorKilled
+            ):
                 return None  # it explains no limit that a run has missed
             name = observation.dependency
             return Found(
@@ -44,7 +46,7 @@ class StoppedGroup(Rule):
 
 
 def _has_work_gone_on(observation: Observation) -> bool:
-    """Consumers keep their partitions for a while without a coordinator."""
+    """Returns whether the journeys' effects all arrived in time, as they can for a while without a coordinator."""
     effects = [effect for journey in observation.journeys for effect in journey.whole.effects]
     return bool(effects) and not any(
         effect.missing or effect.longest_delay > diagnosis.FAILOVER for effect in effects

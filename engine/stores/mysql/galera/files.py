@@ -21,19 +21,19 @@ class State(NamedTuple):
     left_last: bool
 
 
-def state(data: str) -> State:
+def read_state(data: str) -> State:
     fields = dict(re.findall(r"(?m)^(\w+): +(\S+)", _read(Path(data, STATE))))
     return State(fields.get("uuid", ""), int(fields.get("seqno", -1)), fields.get("safe_to_bootstrap") == "1")
 
 
-def view(data: str) -> list[str]:
+def read_view(data: str) -> list[str]:
     """The ids of the members of the last primary component; empty if the node has none."""
     return sorted(re.findall(r"(?m)^member: (\S+)", _read(Path(data, VIEW))))
 
 
-def change(data: str, field: str, value: int) -> None:
-    """Writes in place, so that the file keeps its owner."""
-    with open(Path(data, STATE), "r+", opener=_without_links) as file:
+def set_state_field(data: str, field: str, value: int) -> None:
+    """Changes one field of grastate.dat in place, so that the file keeps its owner."""
+    with open(Path(data, STATE), "r+", opener=_open_without_following_links) as file:
         text = re.sub(rf"(?m)^({field}: +)\S+", rf"\g<1>{value}", file.read())
         file.seek(0)
         file.write(text)
@@ -50,18 +50,18 @@ def recover_position(launch: respawn.Launch) -> None:
     if not wait_until(lambda: processes.status(process) == "gone", RECOVERY_TIMEOUT):
         return
     found = re.search(r"Recovered position:? +([\w-]+):(\d+)", _read(log))
-    if found and found[1] == state(data).cluster:  # Galera clears the id while its data is inconsistent
-        change(data, "seqno", int(found[2]))
+    if found and found[1] == read_state(data).cluster:  # Galera clears the id while its data is inconsistent
+        set_state_field(data, "seqno", int(found[2]))
     for file in (log, pid_file):
         file.unlink(missing_ok=True)
 
 
 def _read(path: Path) -> str:
-    with suppress(OSError), open(path, errors="replace", opener=_without_links) as file:
+    with suppress(OSError), open(path, errors="replace", opener=_open_without_following_links) as file:
         return file.read()
     return ""
 
 
-def _without_links(path: str, flags: int) -> int:
-    """The directory belongs to the server's user, who may have fewer rights than chaosboard."""
+def _open_without_following_links(path: str, flags: int) -> int:
+    """Opens a file but no symbolic link, since the server's user may have fewer rights than chaosboard."""
     return os.open(path, flags | os.O_NOFOLLOW)

@@ -36,23 +36,23 @@ CONNECT_TIMEOUT = 1.0  # seconds
 
 
 def is_member(launch: Launch) -> bool:
-    """The server works in its data directory, and has loaded the provider. A backup has only the files."""
-    if not galera_files.state(launch["cwd"]).cluster:
+    """Returns whether a server with Galera's provider runs in the directory. A backup has only the files."""
+    if not galera_files.read_state(launch["cwd"]).cluster:
         return False
-    return any(wrapping.mapped(pid, "libgalera") for pid in _servers(launch["cwd"]))
+    return any(wrapping.has_mapped_file(pid, "libgalera") for pid in _server_pids_in(launch["cwd"]))
 
 
 def has_peers(launch: Launch) -> bool:
-    return len(galera_files.view(launch["cwd"])) > 1
+    return len(galera_files.read_view(launch["cwd"])) > 1
 
 
 def capture(node: Node, peers: Sequence[Node], launch: Launch) -> Json:
-    """`members` has the data directories by node name. It is empty unless this host sees the whole cluster."""
-    members, view = {node.name: launch["cwd"]}, galera_files.view(launch["cwd"])
+    """Records the node's peers and, if this host sees the whole cluster, each member's data directory."""
+    members, view = {node.name: launch["cwd"]}, galera_files.read_view(launch["cwd"])
     for peer in peers:
         with suppress(EngineError):
             data = processes.link(f"/proc/{pids_of(peer)[0]}/cwd")
-            if data not in members.values() and galera_files.view(data) == view:
+            if data not in members.values() and galera_files.read_view(data) == view:
                 members[peer.name] = data
     return {
         "name": node.name,
@@ -63,15 +63,16 @@ def capture(node: Node, peers: Sequence[Node], launch: Launch) -> Json:
 
 
 def command(captured: Captured, argv: list[str]) -> list[str]:
+    """Returns the command that joins the cluster or, for the most advanced member, bootstraps it. Raises Refused."""
     cluster, data = captured["galera"], captured["how"]["cwd"]
-    if _servers(data):
+    if _server_pids_in(data):
         raise Refused("a server is still working in its data directory.")
-    if galera_files.state(data).seqno < 0 and not any(map(_may_serve, cluster["peers"])):
+    if galera_files.read_state(data).seqno < 0 and not any(map(_may_serve, cluster["peers"])):
         galera_files.recover_position(captured["how"])
     end = time.monotonic() + TURN_TIMEOUT
     while not _may_join(cluster):
         if not (why := _why_not_first(cluster)):
-            galera_files.change(data, "safe_to_bootstrap", 1)
+            galera_files.set_state_field(data, "safe_to_bootstrap", 1)
             cluster["bootstrapped"] = True
             return [*argv, NEW_CLUSTER]
         if time.monotonic() > end:
@@ -81,15 +82,15 @@ def command(captured: Captured, argv: list[str]) -> list[str]:
 
 
 def _may_join(cluster: Json) -> bool:
-    views = [galera_files.view(data) for data in cluster["members"].values()]
+    views = [galera_files.read_view(data) for data in cluster["members"].values()]
     crashed_together = all(len(view) > 1 and view == views[0] for view in views)
     return not views or crashed_together or any(map(_may_serve, cluster["peers"]))
 
 
 def _why_not_first(cluster: Json) -> str:
-    """Reads the states before the processes, since a member that starts changes its state."""
-    states = {name: galera_files.state(data) for name, data in cluster["members"].items()}
-    if running := [name for name, data in cluster["members"].items() if _servers(data)]:
+    """Returns why this node must not bootstrap, or "". It reads the states first, as a start changes them."""
+    states = {name: galera_files.read_state(data) for name, data in cluster["members"].items()}
+    if running := [name for name, data in cluster["members"].items() if _server_pids_in(data)]:
         return f"it waits for {join(running)} to start or stop."
     if unknown := [name for name, state in states.items() if state.seqno < 0]:
         return f"the last transaction of {join(unknown)} is unknown. Bootstrap the node with the newest data by hand."
@@ -98,7 +99,7 @@ def _why_not_first(cluster: Json) -> str:
 
 
 def _may_serve(address: str) -> bool:
-    """A server opens its port only after it has joined. Silence proves nothing."""
+    """Returns False only if the port refuses connections. A server opens it once it has joined."""
     try:
         socket.create_connection(split_address(address), CONNECT_TIMEOUT).close()
     except OSError as error:
@@ -106,8 +107,8 @@ def _may_serve(address: str) -> bool:
     return True
 
 
-def _servers(data: str) -> list[int]:
-    programs = (*kinds.of("mariadb").programs, *kinds.of("mysql").programs)
+def _server_pids_in(data: str) -> list[int]:
+    programs = (*kinds.facts_of("mariadb").programs, *kinds.facts_of("mysql").programs)
     inside = (pid for pid in psutil.pids() if processes.link(f"/proc/{pid}/cwd") == data)
     return [pid for pid in inside if listening.of_process(pid).program in programs]
 
@@ -116,8 +117,8 @@ def read_back(captured: Captured, process: ReadBack) -> ReadBack:
     cluster = captured["galera"]
     if not process.gone or process.untouched:
         return replace(process, returning=process.returning or "left_down" in captured)
-    pids = _servers(captured["how"]["cwd"])
-    if not pids or cluster["port"] not in networks.listening(pids, pids[0]):
+    pids = _server_pids_in(captured["how"]["cwd"])
+    if not pids or cluster["port"] not in networks.listening_ports(pids, pids[0]):
         return ReadBack(False, f"{process.text}, but has not joined its cluster yet", returning=True)
     if cluster.get("bootstrapped"):
         return replace(

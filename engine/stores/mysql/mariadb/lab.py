@@ -98,8 +98,8 @@ class Mariadb(System):
             _init_file(node.directory, node.name).write_text("")
 
     def ready(self, cluster: ClusterServers) -> bool:
-        return all(map(_serves, cluster.nodes)) and (
-            sum(map(_follows, cluster.nodes)) == len(cluster.nodes) - 1
+        return all(map(_has_database, cluster.nodes)) and (
+            sum(map(_is_replicating, cluster.nodes)) == len(cluster.nodes) - 1
         )
 
 
@@ -108,7 +108,7 @@ def _init_file(folder: Path, name: str) -> Path:
 
 
 def _ask(node: Server, query: str) -> str:
-    """The server's answer as text; "" where it does not answer."""
+    """Runs a query with the command-line client, and returns its output, or "" if it fails."""
     argv = (
         MARIADB_CLIENT.get(),
         "--no-defaults",
@@ -127,10 +127,10 @@ def _ask(node: Server, query: str) -> str:
     return done.stdout if done.returncode == 0 else ""
 
 
-def _serves(node: Server) -> bool:
+def _has_database(node: Server) -> bool:
     return f"Database ({DATABASE})" in _ask(node, f"SHOW DATABASES LIKE '{DATABASE}'")
 
 
-def _follows(node: Server) -> bool:
+def _is_replicating(node: Server) -> bool:
     status = _ask(node, "SHOW SLAVE STATUS")
     return "Slave_IO_Running: Yes" in status and "Slave_SQL_Running: Yes" in status

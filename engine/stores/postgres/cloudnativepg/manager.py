@@ -95,7 +95,7 @@ class CloudNativePg(Manager):
     }
 
     async def read_settings(self, node: Node, pids: Sequence[int] = ()) -> Json:
-        return await asyncio.to_thread(lambda: spec.of_cluster(_owner(node).read()["spec"]))
+        return await asyncio.to_thread(lambda: spec.read_cluster_settings(_owner(node).read()["spec"]))
 
     def failover(self, settings: Json, *, survives: bool = False) -> Failover:
         return spec.failover(settings)
@@ -104,7 +104,7 @@ class CloudNativePg(Manager):
         return spec.failover_when_cut_off(settings)
 
     def processes(self, pids: Sequence[int]) -> list[int]:
-        """The instance manager is the first process of the server's container."""
+        """Returns the pid of the instance manager, which is the first process of the server's container."""
         for pid in pids[:1]:
             with suppress(OSError, psutil.Error, ValueError):
                 program, *arguments = psutil.Process(pid).cmdline()

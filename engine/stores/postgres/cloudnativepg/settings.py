@@ -33,9 +33,9 @@ DEFAULTS: Json = {  # by their paths in the resource's `spec`
 ELECTION = 60
 
 
-def of_cluster(spec: Json) -> Json:
-    """Adds the operator's defaults. The method and number of synchronous replicas are one value, as in `any 1`."""
-    found: Json = {path: value for path in DEFAULTS if (value := _at(spec, path)) is not None}
+def read_cluster_settings(spec: Json) -> Json:
+    """Returns a Cluster's settings with the operator's defaults. Synchronous replicas read as `any 1`."""
+    found: Json = {path: value for path in DEFAULTS if (value := _value_at_path(spec, path)) is not None}
     if synchronous := found.get(SYNCHRONOUS):
         found[SYNCHRONOUS] = f"{synchronous['method']} {synchronous['number']}"
     period = (DEFAULTS | found)["probes.liveness.periodSeconds"]
@@ -44,7 +44,7 @@ def of_cluster(spec: Json) -> Json:
     return DEFAULTS | derived | found
 
 
-def _at(spec: Json, path: str) -> object:
+def _value_at_path(spec: Json, path: str) -> object:
     *groups, name = path.split(".")
     for group in groups:
         spec = spec.get(group) or {}
@@ -52,24 +52,29 @@ def _at(spec: Json, path: str) -> object:
 
 
 def failover(settings: Json) -> Failover:
-    """The operator acts once the primary's pod is not ready, and the successor waits for the primary's lease."""
+    """Returns the expected failover time: the readiness probe, the delay, the lease and the election."""
     values = DEFAULTS | settings
-    seconds = _until_failed(values, "readiness") + values["failoverDelay"] + values[LEASE] + ELECTION
+    seconds = (
+        _seconds_until_probe_fails(values, "readiness") + values["failoverDelay"] + values[LEASE] + ELECTION
+    )
     delay = settings.get("failoverDelay")
     return Failover.by(seconds, "CloudNativePG's readiness probe and failoverDelay", delay)
 
 
 def failover_when_cut_off(settings: Json) -> Failover:
-    """Up to 1.30, an isolated primary fails its liveness probe, and then serves its open connections. 1.31 is faster."""
+    """Returns the expected failover time for an isolated primary, which first fails its liveness probe.
+
+    Up to 1.30, it then still serves its open connections. 1.31 is faster.
+    """
     values, after_stop = DEFAULTS | settings, failover(settings).seconds
     smart = values[SMART_SHUTDOWN] if values[SMART_SHUTDOWN] < values["stopDelay"] else 0
     # The pod becomes unready during the smart shutdown, so the longer of the two waits counts.
-    overlap = min(smart, _until_failed(values, "readiness"))
-    seconds = _until_failed(values, "liveness") + smart - overlap + after_stop
+    overlap = min(smart, _seconds_until_probe_fails(values, "readiness"))
+    seconds = _seconds_until_probe_fails(values, "liveness") + smart - overlap + after_stop
     return Failover.by(seconds, f"CloudNativePG's {SMART_SHUTDOWN}", settings.get(SMART_SHUTDOWN))
 
 
-def _until_failed(values: Json, probe: str) -> float:
+def _seconds_until_probe_fails(values: Json, probe: str) -> float:
     period, timeout, failures = (
         values[f"probes.{probe}.{name}"] for name in ("periodSeconds", "timeoutSeconds", "failureThreshold")
     )

@@ -21,7 +21,7 @@ POLL_INTERVAL = 0.25  # seconds
 
 
 def capture(owner: Owner, peers: Sequence[Node], to: str, back: bool) -> Captured:
-    """`owner` is that of the primary's pod. Raises Refused where the operator would not switch over."""
+    """Records the Cluster and the replica to promote. Raises Refused if the operator would not switch over."""
     owner.require_status_right()
     cluster = owner.read()
     candidates = _candidates(cluster, owner.pod)
@@ -37,7 +37,7 @@ def capture(owner: Owner, peers: Sequence[Node], to: str, back: bool) -> Capture
 
 
 def _candidates(cluster: Json, primary: str) -> list[str]:
-    """Raises Refused unless that pod is the primary of a settled cluster with a replica."""
+    """Returns the healthy, unfenced replicas. Raises Refused unless `primary` leads a settled cluster."""
     name, status = cluster["metadata"]["name"], cluster.get("status", {})
     remedy = f"See `kubectl cnpg status {name}`."
     if _settled_primary(status) != primary:

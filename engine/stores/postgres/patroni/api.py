@@ -34,7 +34,7 @@ class Api:
     timeout: float = TIMEOUT  # of a GET
 
     def get(self, path: str) -> Json:
-        """Sends no login. Raises Unreachable."""
+        """Returns the JSON page at `path`, without sending a login. Raises Unreachable."""
         status, text = self._ask("GET", path, None, {}, self.timeout)
         with suppress(ValueError):
             if isinstance(answer := json.loads(text), dict):
@@ -42,14 +42,14 @@ class Api:
         raise Unreachable(f"{self.url} is not Patroni's API: status {status}.")
 
     async def read(self, path: str) -> Json:
-        """As `get`, without blocking the event loop."""
+        """Returns the JSON page at `path` without blocking the event loop. Raises Unreachable."""
         return await asyncio.to_thread(self.get, path)
 
     def members(self) -> dict[str, Json]:
         return {member["name"]: member for member in self.get("/cluster").get("members", ())}
 
     def switchover(self, request: Json) -> tuple[int, str]:
-        """Status and text of the answer. Raises Refused for a wrong login."""
+        """Posts a switchover request, and returns the answer's status and text. Raises Refused for a bad login."""
         headers = {"Content-Type": "application/json"}
         if login := credentials.reveal(self.connection.manager_login):
             headers["Authorization"] = f"Basic {base64.b64encode(login.encode()).decode()}"
@@ -83,10 +83,10 @@ class Api:
             raise Unreachable(f"{self.url} is not responding: {shorten(why, MAX_QUOTED)}.") from None
 
 
-def of_cluster(node: Node, peers: Sequence[Node], pids: Sequence[int]) -> Api:
-    """The API of any member. It gets a login only after it has shown that it manages this cluster."""
+def find_cluster_api(node: Node, peers: Sequence[Node], pids: Sequence[int]) -> Api:
+    """Returns the API of any member that proves to manage this cluster, before it gets a login. Raises Refused."""
     system, errors = str(PostgresServers(node.connection).cluster(node.own_address)), []
-    for url in dict.fromkeys(_urls(node, peers, pids)):
+    for url in dict.fromkeys(_candidate_urls(node, peers, pids)):
         try:
             if (api := Api(url, node.connection)).get("/patroni").get("database_system_identifier") == system:
                 return api
@@ -99,8 +99,8 @@ def of_cluster(node: Node, peers: Sequence[Node], pids: Sequence[int]) -> Api:
     )
 
 
-def _urls(node: Node, peers: Sequence[Node], pids: Sequence[int]) -> Iterator[str]:
-    """Those of the connection. Else the ports of a Patroni of this host, or the usual one."""
+def _candidate_urls(node: Node, peers: Sequence[Node], pids: Sequence[int]) -> Iterator[str]:
+    """Yields URLs to try: the connection's, or else the ports of a local Patroni, or the usual port."""
     urls, addresses = node.connection.manager, list[str]()
     if not urls:
         with suppress(EngineError):

@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import ClassVar
 
 from engine.formats.json_object import Json
-from engine.lab.health import healthy
+from engine.lab.health import is_healthy
 from engine.lab.places import Place
 from engine.lab.programs import HAPROXY, Program
-from engine.lab.rights import give, unprivileged
+from engine.lab.rights import give_to_nobody, without_root
 from engine.lab.server import Server
 from engine.lab.site import Site
 from engine.lab.systems import ClusterServers, System
@@ -63,18 +63,18 @@ class Patroni(System):
     def lay_out(self, site: Site) -> list[Server]:
         *places, store, front = site.places
         *ports, (client, peer), (entry, _) = site.ports(5432, 8008)
-        etcd = _etcd(site, store, *((client, peer) if store.host.startswith("127.") else (2379, 2380)))
+        etcd = _etcd_server(site, store, *((client, peer) if store.host.startswith("127.") else (2379, 2380)))
         apis = [f"{place.host}:{api}" for place, (_, api) in zip(places, ports, strict=True)]
         members = [
             self._member(site, name, place, port, api, etcd.address)
             for name, place, (port, _), api in zip(self.names, places, ports, apis, strict=True)
         ]
-        balancer = _balancer(site, front, entry, members, apis)
+        balancer = _haproxy_server(site, front, entry, members, apis)
         (site.directory / "addresses.json").write_text(json.dumps({"entry": balancer.address, "apis": apis}))
         return [*members, etcd, balancer]
 
     def _member(self, site: Site, name: str, place: Place, port: int, api: str, etcd: str) -> Server:
-        home, address = give(site.fresh(f"{name}.home")).resolve(), f"{place.host}:{port}"
+        home, address = give_to_nobody(site.fresh(f"{name}.home")).resolve(), f"{place.host}:{port}"
         own, door = site.door(address), site.door(address)
         server = {"use_pg_rewind": True, "parameters": PARAMETERS}
         shared: dict[str, object] = {**TIMING, "synchronous_mode": self.synchronous, "postgresql": server}
@@ -107,7 +107,7 @@ class Patroni(System):
             own.listen,
             site.directory,
             place,
-            unprivileged(["env", "-C", str(home), PATRONI.get(), str(file)]),
+            without_root(["env", "-C", str(home), PATRONI.get(), str(file)]),
             environ={"HOME": str(home)},
             own_pid_file=home / "data" / "postmaster.pid",
             behind=own.upstream,
@@ -123,7 +123,7 @@ class Patroni(System):
     def form(self, cluster: ClusterServers) -> None:
         (etcd,) = cluster.group(STORE)
         cluster.launch([etcd, *cluster.group(BALANCER)])
-        cluster.wait(lambda: healthy(f"http://{etcd.address}/health"))
+        cluster.wait(lambda: is_healthy(f"http://{etcd.address}/health"))
         cluster.launch(cluster.nodes)
         cluster.wait()
 
@@ -145,7 +145,7 @@ def _etcd_has_v2() -> bool:
     return "--enable-v2" in usage.stdout + usage.stderr
 
 
-def _etcd(site: Site, place: Place, client: int, peer: int) -> Server:
+def _etcd_server(site: Site, place: Place, client: int, peer: int) -> Server:
     own, peers = site.door(f"{place.host}:{client}"), f"http://{place.host}:{peer}"
     flags = {
         "data-dir": site.clear(f"{STORE}.data"),
@@ -160,7 +160,9 @@ def _etcd(site: Site, place: Place, client: int, peer: int) -> Server:
     return Server(STORE, own.listen, site.directory, place, argv, group=STORE, behind=own.upstream)
 
 
-def _balancer(site: Site, place: Place, port: int, members: Sequence[Server], apis: Sequence[str]) -> Server:
+def _haproxy_server(
+    site: Site, place: Place, port: int, members: Sequence[Server], apis: Sequence[str]
+) -> Server:
     address, file = f"{place.host}:{port}", site.directory / f"{BALANCER}.conf"
     servers = [
         f"  server {member.name} {member.address} check addr {api.replace(':', ' port ')}\n"

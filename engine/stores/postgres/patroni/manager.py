@@ -45,7 +45,7 @@ def patroni_settings(configured: Json) -> Json:
 
 
 def patroni_failover(settings: Json, *, survives: bool = False) -> Failover:
-    """The leader's lock expires after `ttl`. A Patroni that `survives` its server keeps it while it tries a restart."""
+    """Returns the expected failover time: `ttl`, or the start timeout if Patroni `survives` its server."""
     values, name = patroni_settings(settings), "primary_start_timeout" if survives else "ttl"
     wait, loop_wait = float(values[name]), float(values["loop_wait"])
     named = f"{name} ({wait:g}) and loop_wait ({loop_wait:g})" if settings else f"{name} and loop_wait"
@@ -131,13 +131,13 @@ class Patroni(Manager):
         return bool(connection.manager)
 
     def is_coordinator(self, service: Target) -> bool:
-        return kinds.of(service.kind)._keeps_leader_locks
+        return kinds.facts_of(service.kind)._keeps_leader_locks
 
     async def members(self, node: Node, hosts: Sequence[str], cluster_name: str) -> Listing | None:
-        return await members.of_server(node, hosts, cluster_name)
+        return await members.list_via_server(node, hosts, cluster_name)
 
     async def members_at(self, url: str, connection: Connection) -> Listing | None:
-        return await members.at_api(url, connection)
+        return await members.list_via_api(url, connection)
 
     async def identity(
         self, url: str, connection: Connection, addresses: Collection[str], port: int
@@ -145,7 +145,7 @@ class Patroni(Manager):
         return await members.identity(url, connection, addresses, port)
 
     async def read_settings(self, node: Node, pids: Sequence[int] = ()) -> Json:
-        found = await asyncio.to_thread(api.of_cluster, node, (), pids)
+        found = await asyncio.to_thread(api.find_cluster_api, node, (), pids)
         return patroni_settings(await found.read("/config"))
 
     def failover(self, settings: Json, *, survives: bool = False) -> Failover:
@@ -165,7 +165,7 @@ class Patroni(Manager):
         to: str = "",
         back: bool = False,
     ) -> Captured:
-        return switchover.capture(api.of_cluster(node, peers, pids), node, peers, to, back)
+        return switchover.capture(api.find_cluster_api(node, peers, pids), node, peers, to, back)
 
     def switchover(self, captured: Captured) -> Switchover | None:
         return switchover.PatroniSwitchover(captured) if "patroni" in captured else None

@@ -17,7 +17,7 @@ from engine.managers import Identity, Listing
 from engine.stores.postgres.patroni.api import USUAL_PORT, Api
 from engine.target import Node
 from engine.target.connection import MAX_HOSTS, Connection
-from engine.target.reported_addresses import address_of, by_name
+from engine.target.reported_addresses import address_of, named_addresses
 
 TIMEOUT = 1.5  # seconds for an API that may not be there
 PATIENT_TIMEOUT = 3.0  # seconds for a port that has answered before
@@ -26,8 +26,8 @@ UNVERIFIED = (
 )
 
 
-async def of_server(node: Node, hosts: Sequence[str], scope: str) -> Listing | None:
-    """Asks the URLs of the node's connection, or else the usual port of these hosts."""
+async def list_via_server(node: Node, hosts: Sequence[str], scope: str) -> Listing | None:
+    """Lists the cluster's members through the connection's URLs, or else the usual port of these hosts."""
     if node.control:  # the sockets of this host show the ports of its Patroni
         hosts = [host for host in hosts if not is_local(host)]
     elif all(map(is_local, hosts)):  # its API may listen only where the other members reach it
@@ -38,28 +38,28 @@ async def of_server(node: Node, hosts: Sequence[str], scope: str) -> Listing | N
     # Like plain HTTP, this only tells where to look: each member must then pass the service's own verification.
     apis = [Api(url, replace(node.connection, verify=False), TIMEOUT) for url in urls[:MAX_HOSTS]]
     for api, answer in zip(
-        apis, await asyncio.gather(*(_page(api, "/patroni") for api in apis)), strict=True
+        apis, await asyncio.gather(*(_get_or_empty(api, "/patroni") for api in apis)), strict=True
     ):
         if answer.get("patroni", {}).get("scope") == scope:
-            return await _listing(api, node.connection, scope)
+            return await _read_listing(api, node.connection, scope)
     return None
 
 
-async def at_api(url: str, connection: Connection) -> Listing | None:
+async def list_via_api(url: str, connection: Connection) -> Listing | None:
     api = Api(url, connection, PATIENT_TIMEOUT)
-    scope = (await _page(api, "/patroni")).get("patroni", {}).get("scope")
-    listing = await _listing(api, connection, scope) if scope else None
+    scope = (await _get_or_empty(api, "/patroni")).get("patroni", {}).get("scope")
+    listing = await _read_listing(api, connection, scope) if scope else None
     return listing and listing._replace(urls=listing.urls or [url])
 
 
 async def identity(
     url: str, connection: Connection, addresses: Collection[str], port: int
 ) -> Identity | None:
-    """Before version 3.1, Patroni does not tell its name, so the address of its API must."""
+    """Returns which member the API belongs to. Before Patroni 3.1, only the API's address shows that."""
     api = Api(url, connection, PATIENT_TIMEOUT)
-    if "patroni" not in (own := await _page(api, "/patroni")):
+    if "patroni" not in (own := await _get_or_empty(api, "/patroni")):
         return None
-    rows, name = (await _page(api, "/cluster"))["members"], own["patroni"].get("name")
+    rows, name = (await _get_or_empty(api, "/cluster"))["members"], own["patroni"].get("name")
     named = [row for row in rows if row["name"] == name or urlsplit(row["api_url"]).netloc in addresses]
     at_port = [row for row in rows if row["api_url"].endswith(f":{port}/patroni")]
     me: Json = next((found[0] for found in (named, at_port) if len(found) == 1), {})
@@ -67,8 +67,8 @@ async def identity(
     return Identity(str(me.get("name", "")), scope, system, me.get("host", ""), me.get("port", 0))
 
 
-async def _listing(api: Api, connection: Connection, scope: str) -> Listing | None:
-    listed = (await _page(api, "/cluster")).get("members", ())
+async def _read_listing(api: Api, connection: Connection, scope: str) -> Listing | None:
+    listed = (await _get_or_empty(api, "/cluster")).get("members", ())
     if not (rows := [row for row in listed if "api_url" in row and "host" in row][:MAX_HOSTS]):
         return None
     names = {address_of(row["host"], row.get("port", 5432)): row["name"] for row in rows}
@@ -82,13 +82,15 @@ async def _api_url(row: Json, connection: Connection) -> str:
     address = address_of(url.hostname, url.port or USUAL_PORT)
     if url.scheme == "http":
         return f"http://{address}"
-    urls = [f"https://{each}" for each in (address, *await by_name(address, [row["name"]]))]
-    answers = await asyncio.gather(*(_page(Api(each, connection, TIMEOUT), "/patroni") for each in urls))
+    urls = [f"https://{each}" for each in (address, *await named_addresses(address, [row["name"]]))]
+    answers = await asyncio.gather(
+        *(_get_or_empty(Api(each, connection, TIMEOUT), "/patroni") for each in urls)
+    )
     return next((each for each, answer in zip(urls, answers, strict=True) if answer), "")
 
 
-async def _page(api: Api, path: str) -> Json:
-    """Returns nothing if the API is silent. Its own thread keeps it from delaying the loop's lookups of names."""
+async def _get_or_empty(api: Api, path: str) -> Json:
+    """Returns a page of the API, or {} if it is silent. It has its own thread, to not delay DNS lookups."""
     thread = ThreadPoolExecutor(1)
     try:
         with suppress(EngineError, TimeoutError):

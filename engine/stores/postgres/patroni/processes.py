@@ -27,7 +27,7 @@ _COMMENT = re.compile(r"(?:^|[ \t])#.*", re.MULTILINE)
 
 
 def has_started(data: Path, argv: Sequence[str]) -> bool:
-    """Whether a server has Patroni's files and options. A restored backup has only the files."""
+    """Returns whether Patroni started the server, by its options and files. A backup has only the files."""
     options = {argument.partition("=")[0] for argument in argv}
     return {"--config-file", "--cluster_name"} <= options and os.path.exists(data / SETTINGS)
 
@@ -44,7 +44,7 @@ def process_of(data: Path) -> int:
     """The pid of the Patroni that is configured for a data directory; 0 where there is none."""
     for process, argv in each_with("cmdline"):
         with contextlib.suppress(OSError, psutil.Error):
-            if _is_program(process, argv) and data.resolve() in _directories(process, argv):
+            if _is_patroni(process, argv) and data.resolve() in _configured_data_directories(process, argv):
                 return process.pid
     return 0
 
@@ -54,7 +54,7 @@ def processes_of(pids: Sequence[int]) -> list[int]:
     found = []
     for pid in pids:
         with contextlib.suppress(OSError, psutil.Error):
-            if _is_program(process := psutil.Process(pid), process.cmdline()):
+            if _is_patroni(process := psutil.Process(pid), process.cmdline()):
                 found.append(pid)
     server = None if found or not pids else local_servers.of_process(pids[0])
     return found or ([pid] if server and (pid := process_of(server.data)) else [])
@@ -66,10 +66,17 @@ def coordinators(pids: Sequence[int]) -> list[str]:
     Its configuration adds the ports to which it is not connected at the moment.
     """
     managers = processes_of(pids)
-    own = networks.listening([*pids, *managers], pids[0]) if managers else []  # also those of other members
+    own = (
+        networks.listening_ports([*pids, *managers], pids[0]) if managers else []
+    )  # also those of other members
     called = {address for pid in managers for address in callers.opened_by(pid)}
     connected = {int(address.rpartition(":")[2]) for address in called}
-    called |= {f"{host}:{port}" for pid in managers for host, port in _stores(pid) if port not in connected}
+    called |= {
+        f"{host}:{port}"
+        for pid in managers
+        for host, port in _configured_store_addresses(pid)
+        if port not in connected
+    }
     if any(map(_uses_kubernetes, managers)) and (address := api_server(managers)):
         called.add(address)  # it falls back to that Service from the API server's own addresses
     return sorted(address for address in called if int(address.rpartition(":")[2]) not in own)
@@ -85,7 +92,7 @@ def _uses_kubernetes(pid: int) -> bool:
     return False
 
 
-def _stores(pid: int) -> list[tuple[str, int]]:
+def _configured_store_addresses(pid: int) -> list[tuple[str, int]]:
     """Returns the hosts and ports that a Patroni's environment and configuration name for its store."""
     values = []
     with contextlib.suppress(OSError, psutil.Error):
@@ -98,14 +105,14 @@ def _stores(pid: int) -> list[tuple[str, int]]:
     return [(host, port) for host, port in found if 0 < port < 65536]
 
 
-def _is_program(process: psutil.Process, argv: Sequence[str]) -> bool:
-    """False for an editor with its configuration, and for sudo or a shell that started it."""
+def _is_patroni(process: psutil.Process, argv: Sequence[str]) -> bool:
+    """Returns whether the process is Patroni itself, and not an editor, sudo or a shell that names it."""
     if not any(Path(word).stem == "patroni" for word in argv[:4]):
         return False
     return os.path.basename(process.exe()).startswith(("python", "patroni", "platform-python"))
 
 
-def _directories(process: psutil.Process, argv: Sequence[str]) -> Iterator[Path]:
+def _configured_data_directories(process: psutil.Process, argv: Sequence[str]) -> Iterator[Path]:
     """The data directories that its environment and its configuration name. Remote hosts have no YAML parser."""
     cwd, environ = Path(process.cwd()), process.environ()
     if named := environ.get("PATRONI_POSTGRESQL_DATA_DIR"):

@@ -22,7 +22,7 @@ REPLICA_NAME = r"SELECT substring(conninfo FROM 'application_name=''?([^ '']+)')
 
 
 def capture(api: Api, node: Node, peers: Sequence[Node], to: str, back: bool) -> Captured:
-    """`node` is the primary. Raises Refused where Patroni would not switch over."""
+    """Records the leader and the candidate for a switchover from `node`. Raises Refused if Patroni would not."""
     servers = PostgresServers(node.connection)
     if api.get("/cluster").get("pause"):
         raise Refused("Patroni is paused.", "Run `patronictl resume`.")
@@ -61,7 +61,7 @@ def _may_lead(member: Json) -> bool:
 
 
 def _is_barred(tags: Json) -> bool:
-    """`nofailover` decides where it is set. Otherwise a `failover_priority` below 1 means the same."""
+    """Returns whether a member's tags forbid a failover: `nofailover`, or else a priority below 1."""
     if tags.get("nofailover") is not None:
         return bool(tags["nofailover"])
     try:

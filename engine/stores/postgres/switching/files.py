@@ -33,7 +33,7 @@ class Files:
         return self.data / f"chaosboard-{self.id}.{name}"
 
     def stage(self) -> str:
-        """One of STAGES; "" where it has not begun, or is over."""
+        """Returns the switchover's current stage, or "" if it has not begun or is over."""
         return next((name for name in STAGES if self._stage(name).exists()), "")
 
     def begin(self) -> None:
@@ -98,7 +98,7 @@ class Files:
             os.close(descriptor)
 
 
-def shut_down_at(pg_controldata: str, data: Path) -> str:
+def read_shutdown_position(pg_controldata: str, data: Path) -> str:
     """The log position of the server's clean shutdown; raises EngineError where it was not clean."""
     environ = {**os.environ, "LC_ALL": "C"}
     try:

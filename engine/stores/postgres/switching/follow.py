@@ -10,7 +10,7 @@ import uuid
 from engine.drivers.shared.processes import wait_until
 from engine.drivers.shared.stores import LacksRight
 from engine.errors import EngineError, Refused
-from engine.stores.postgres.switching.servers import Servers, revealed, sealed
+from engine.stores.postgres.switching.servers import Servers, reveal_conninfo, seal_conninfo
 from engine.target import split_address
 from engine.target.capabilities import Captured, ReadBack
 
@@ -23,7 +23,7 @@ MIN_VERSION = 130_000  # before version 13, a standby needs a restart to follow 
 
 
 def capture(servers: Servers, name: str, me: str) -> Captured:
-    """Raises Refused where the node follows nobody over TCP, or could not follow again."""
+    """Records the standby's primary and settings. Raises Refused if it does not stream over TCP, or could not again."""
     if not servers.is_standby(me):
         raise Refused(f"{name} is not a standby, so it can't be detached.", "Select the followers.")
     _require_rights(servers, name, me)
@@ -43,14 +43,14 @@ def capture(servers: Servers, name: str, me: str) -> Captured:
         "me": me,
         "primary": primary,
         "data": directory,
-        "before": sealed(servers.remembered(me, directory)),
+        "before": seal_conninfo(servers.read_conninfo(me, directory)),
         "slot": slot,
         **servers.captured,
     }
 
 
 def _require_rights(servers: Servers, name: str, me: str) -> None:
-    """Since PostgreSQL 15, the right to ALTER SYSTEM can be granted. Since 17, that command can be turned off."""
+    """Raises LacksRight unless the login may run ALTER SYSTEM, which 15 can grant and 17 can turn off."""
     version, is_superuser, allowed = servers.show(
         me, "server_version_num", "is_superuser", "allow_alter_system"
     )
@@ -65,10 +65,11 @@ def _require_rights(servers: Servers, name: str, me: str) -> None:
 
 
 def detach(captured: Captured) -> str:
+    """Stops the standby's replication, while a slot keeps its WAL. Returns a note if it still restores WAL."""
     servers, me, slot = Servers.of(captured), captured["me"], captured["slot"]
     if slot:
         servers.ask(captured["primary"], "SELECT pg_create_physical_replication_slot(%s, true)", slot)
-    servers.remember(me, NOBODY)
+    servers.write_conninfo(me, NOBODY)
     servers.ask(me, "SELECT pg_reload_conf()")
     if not wait_until(lambda: servers.source_of(me) is None, DETACH_TIMEOUT, POLL_INTERVAL):
         raise EngineError(f"{me} still follows {captured['primary']} after {DETACH_TIMEOUT:.0f} s.")
@@ -78,26 +79,26 @@ def detach(captured: Captured) -> str:
 def attach(captured: Captured) -> None:
     """Lets the standby follow its primary again, unless somebody changed that meanwhile. Idempotent."""
     servers, me, directory = Servers.of(captured), captured["me"], captured["data"]
-    if servers.remembered(me, directory) != NOBODY:
+    if servers.read_conninfo(me, directory) != NOBODY:
         time.sleep(LATE_ORDER_TIME)
-    if servers.remembered(me, directory) == NOBODY:
-        servers.remember(me, revealed(captured["before"]))
+    if servers.read_conninfo(me, directory) == NOBODY:
+        servers.write_conninfo(me, reveal_conninfo(captured["before"]))
     servers.ask(me, "SELECT pg_reload_conf()")
     if not wait_until(
         lambda: not servers.is_standby(me) or servers.source_of(me) is not None, ATTACH_TIMEOUT, POLL_INTERVAL
     ):
         raise EngineError(f"{me} does not follow {captured['primary']} yet.", "chaosboard will try again.")
-    _let_go(captured)
+    _drop_slot(captured)
 
 
-def _let_go(captured: Captured) -> None:
+def _drop_slot(captured: Captured) -> None:
     """Drops the slot by which the primary kept its log; the name of the slot is our mark."""
     query = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = %s"
     if captured["slot"]:
         Servers.of(captured).ask(captured["primary"], query, captured["slot"])
 
 
-def follows(captured: Captured) -> ReadBack:
+def verify_following(captured: Captured) -> ReadBack:
     servers = Servers.of(captured)
     me, primary, slot = captured["me"], captured["primary"], captured["slot"]
     if slot and servers.ask(primary, "SELECT 1 FROM pg_replication_slots WHERE slot_name = %s", slot):
@@ -105,7 +106,7 @@ def follows(captured: Captured) -> ReadBack:
         return ReadBack(False, f"{primary} still keeps its log for the slot {slot}", replaced=not is_detached)
     if servers.is_standby(me) is False:
         return ReadBack(True, f"{me} is now the primary")
-    if servers.remembered(me, captured["data"]) == NOBODY or servers.source_of(me) is None:
+    if servers.read_conninfo(me, captured["data"]) == NOBODY or servers.source_of(me) is None:
         return ReadBack(False, f"{me} does not replicate yet")
     if servers.source_of(me) == split_address(primary)[1]:
         return ReadBack(True, f"{me} follows {primary}")

@@ -63,7 +63,7 @@ class Servers(PostgresServers):
         return (rows[0][0], int(rows[0][1])) if rows and rows[0][0] else None
 
     def standbys_of(self, address: str) -> list[Standby]:
-        """Those that stream from the primary over TCP and run on this host.
+        """Returns the standbys on this host that stream from the primary over TCP.
 
         A primary knows its standbys by the sockets that they came from; whoever holds such a socket here
         is a standby's receiver, a child of its main process.
@@ -87,7 +87,7 @@ class Servers(PostgresServers):
             settings.pop(name, None)
         return make_conninfo("", **{**settings, "host": host, "port": port})
 
-    def cramped(self, address: str, to: str) -> list[str]:
+    def settings_too_low(self, address: str, to: str) -> list[str]:
         """The settings that are too low at `address` for a standby of `to`."""
         pairs = zip(
             STANDBY_SETTINGS,
@@ -97,13 +97,13 @@ class Servers(PostgresServers):
         )
         return [name for name, has, needed in pairs if int(has) < int(needed)]
 
-    def remembered(self, address: str, data: str) -> str | None:
+    def read_conninfo(self, address: str, data: str) -> str | None:
         """The primary_conninfo that ALTER SYSTEM has written; None where there is none."""
         rows = self.ask(address, OWN, f"{data}/postgresql.auto.conf")
         return str(rows[-1][0]) if rows else None
 
-    def remember(self, address: str, source: str | None) -> None:
-        """Sets primary_conninfo by ALTER SYSTEM, or takes it out (None): heeded by standbys, when they reload."""
+    def write_conninfo(self, address: str, source: str | None) -> None:
+        """Sets primary_conninfo by ALTER SYSTEM, or resets it for None. A standby applies it at a reload."""
         from psycopg import sql
 
         if source is None:
@@ -124,7 +124,7 @@ def _standby(receiver: int, host: str, sockets: list[Any]) -> Standby | None:
     return Standby(join_address(host, ports[0]), main)
 
 
-def let_in(source: str, to: str, service: Connection) -> None:
+def check_replication_allowed(source: str, to: str, service: Connection) -> None:
     """Raises Refused where `to` accepts no replication connection by `source`."""
     import psycopg
     from psycopg.conninfo import conninfo_to_dict, make_conninfo
@@ -143,10 +143,10 @@ def let_in(source: str, to: str, service: Connection) -> None:
         ) from None
 
 
-def sealed(source: str | None) -> str | None:
-    """A primary_conninfo as it may be stored: it may hold a password."""
+def seal_conninfo(source: str | None) -> str | None:
+    """Encrypts a primary_conninfo for storage, since it may hold a password."""
     return None if source is None else credentials.seal(source)
 
 
-def revealed(source: str | None) -> str | None:
+def reveal_conninfo(source: str | None) -> str | None:
     return None if source is None else credentials.reveal(source)

@@ -18,8 +18,14 @@ from engine.drivers.shared.processes import wait_until
 from engine.errors import EngineError, Unreachable
 from engine.host import processes
 from engine.host.processes import SIGNALS, status
-from engine.stores.postgres.switching.files import PREPARED, PROMOTING, RETURNING, Files, shut_down_at
-from engine.stores.postgres.switching.servers import Servers, revealed
+from engine.stores.postgres.switching.files import (
+    PREPARED,
+    PROMOTING,
+    RETURNING,
+    Files,
+    read_shutdown_position,
+)
+from engine.stores.postgres.switching.servers import Servers, reveal_conninfo
 from engine.target import Node, split_address
 from engine.target.capabilities import Captured, ReadBack
 
@@ -61,8 +67,9 @@ class Switch:
     # Forward
 
     def prepare(self) -> None:
+        """Makes the running primary start as a standby of the new one from now on."""
         self.files.begin()
-        self.servers.remember(self.me, revealed(self.captured["source"]))
+        self.servers.write_conninfo(self.me, reveal_conninfo(self.captured["source"]))
         self.servers.ask(self.me, "CHECKPOINT")  # so that little is left to do while nobody leads
         self.files.make_standby()
 
@@ -72,16 +79,16 @@ class Switch:
         Where a healer has taken it back meanwhile, the old primary runs again before EngineError is raised.
         """
         try:
-            self._prepared()
+            self._check_not_rolled_back()
             self._shut_down()
             if not self.files.move(PREPARED, PROMOTING):
-                self._prepared()
+                self._check_not_rolled_back()
         except EngineError:
             if self.files.stage() != PREPARED:  # or whoever heals sees to it
-                self._run(self._leads_again, "lead")
+                self._start_until(self._leads_again, "lead")
             raise
 
-    def _prepared(self) -> None:
+    def _check_not_rolled_back(self) -> None:
         if self.files.stage() != PREPARED:
             raise EngineError(f"The switchover of {self.name} was rolled back.")
 
@@ -93,7 +100,7 @@ class Switch:
             STOP_TIMEOUT,
             f"{self.name} did not shut down within {STOP_TIMEOUT:.0f} s.",
         )
-        end = shut_down_at(self.captured["pg_controldata"], self.files.data)
+        end = read_shutdown_position(self.captured["pg_controldata"], self.files.data)
         replayed = f"SELECT pg_last_wal_replay_lsn() > '{end}'::pg_lsn"
         why = f"{self.to} did not replay the log of {self.name} within {REPLAY_TIMEOUT:.0f} s."
         _wait(lambda: self.servers.ask(self.to, replayed)[0][0], REPLAY_TIMEOUT, why)
@@ -104,7 +111,9 @@ class Switch:
             self.servers.ask(self.to, "SELECT pg_promote(true, %s)", PROMOTE_TIMEOUT)
         if self.servers.is_standby(self.to) is not False:
             raise EngineError(f"{self.to} did not become the primary within {PROMOTE_TIMEOUT} s.")
-        self._run(lambda: self.servers.is_standby(self.me) and self._follows(self.me, self.to), "follow")
+        self._start_until(
+            lambda: self.servers.is_standby(self.me) and self._follows(self.me, self.to), "follow"
+        )
         self.files.end()
 
     # Back
@@ -112,18 +121,21 @@ class Switch:
     def settle(self) -> None:
         """Finishes or takes back the switch-over of a process that was killed or gave up."""
         if self.files.move(PREPARED, RETURNING) or self.files.stage() == RETURNING:
-            self._return()
+            self._restore_old_primary()
         elif self.files.stage() == PROMOTING:
             self.finish()
 
-    def _return(self) -> None:
+    def _restore_old_primary(self) -> None:
         self.files.make_primary()
-        self._run(self._leads_again, "lead")
-        if self.servers.remembered(self.me, self.captured["data"]) == revealed(self.captured["source"]):
-            self.servers.remember(self.me, revealed(self.captured["before"]))
+        self._start_until(self._leads_again, "lead")
+        if self.servers.read_conninfo(self.me, self.captured["data"]) == reveal_conninfo(
+            self.captured["source"]
+        ):
+            self.servers.write_conninfo(self.me, reveal_conninfo(self.captured["before"]))
         self.files.end()
 
     def _leads_again(self) -> bool:
+        """Returns whether the old primary leads. If it was started as a standby, shuts it down for a new start."""
         standby = self.servers.is_standby(self.me)
         if standby:  # somebody started it while it was marked as one
             main = self._control.capture(self._node)["family"][0]
@@ -131,14 +143,14 @@ class Switch:
             _wait(lambda: status(main) == "gone", STOP_TIMEOUT, f"{self.name} does not shut down.")
         return standby is False
 
-    def _run(self, done: Callable[[], object], what: str) -> None:
+    def _start_until(self, done: Callable[[], object], what: str) -> None:
         """Starts the old primary where it does not run, until `done`."""
 
-        def look() -> object:
+        def start_and_check() -> object:
             self._control.start(self._node, self.captured["control"])
             return done()
 
-        _wait(look, RETURN_TIMEOUT, f"{self.name} did not {what} within {RETURN_TIMEOUT:.0f} s.")
+        _wait(start_and_check, RETURN_TIMEOUT, f"{self.name} did not {what} within {RETURN_TIMEOUT:.0f} s.")
 
     @property
     def _node(self) -> Node:
@@ -156,19 +168,19 @@ class Switch:
         if stage := self.files.stage():
             return ReadBack(False, f"switchover of {self.name} in progress: {stage}")
         standby = {address: self.servers.is_standby(address) for address in (self.me, self.to)}
-        if silent := [self._called(address) for address, seen in standby.items() if seen is None]:
+        if silent := [self._display_name(address) for address, seen in standby.items() if seen is None]:
             return ReadBack(None, f"{silent[0]} is not responding")
         leading = [address for address, seen in standby.items() if not seen]
         if len(leading) != 1:
             return ReadBack(False, "both nodes are primary" if leading else "no primary")
         leader = leading[0]
         other = self.to if leader == self.me else self.me
-        said = f"{self._called(leader)} leads"
+        said = f"{self._display_name(leader)} leads"
         if not self._follows(other, leader):
-            return ReadBack(False, f"{said}, and {self._called(other)} does not follow it yet")
-        return ReadBack(True, f"{said}, {self._called(other)} follows it, nothing is lost")
+            return ReadBack(False, f"{said}, and {self._display_name(other)} does not follow it yet")
+        return ReadBack(True, f"{said}, {self._display_name(other)} follows it, nothing is lost")
 
-    def _called(self, address: str) -> str:
+    def _display_name(self, address: str) -> str:
         return self.name if address == self.me else address
 
     def _follows(self, standby: str, leader: str) -> bool:

@@ -9,7 +9,7 @@ from engine.errors import EngineError
 from engine.managers import Demoter, Demotion
 from engine.stores.redis.blocking import RedisServers
 from engine.stores.redis.sentinel import watchers
-from engine.target import identity, join_address, split_address
+from engine.target import join_address, normalize_address, split_address
 from engine.target.capabilities import Captured
 
 POLL_INTERVAL = 0.25  # seconds
@@ -25,9 +25,10 @@ Fields = dict[str, Any]  # of a server's INFO, or of SENTINEL MASTER
 class Sentinels(Demoter):
     def watches(self, address: str) -> bool:
         is_sentinel = bool(self.connection.sentinel)
-        return not is_sentinel and watchers.count(RedisServers(self.connection), address) > 0
+        return not is_sentinel and watchers.count_sentinels(RedisServers(self.connection), address) > 0
 
     def settle(self, own: str, names: Mapping[str, Sequence[str]]) -> Demotion:
+        """Waits until the Sentinels demote the returned primary at `own`, and demotes it if they don't."""
         servers, watching, outcome = RedisServers(self.connection), Captured(), Demotion()
         began = sane_since = time.monotonic()
         while True:
@@ -35,7 +36,7 @@ class Sentinels(Demoter):
             named, is_tilted = _ask_sentinels(servers, watching)
             infos, waited = _ask_servers(servers, list(names)), time.monotonic() - began
             primaries = [address for address, info in infos.items() if info["role"] == "master"]
-            chosen = _server_of(named, infos, names)
+            chosen = _find_named_server(named, infos, names)
             may_fail_over = bool(named) and waited < _failover_timeout(named)
             if chosen and chosen not in primaries and may_fail_over:
                 sane_since, outcome = (
@@ -63,7 +64,7 @@ def _failover_timeout(named: Fields) -> float:
 def _find_sentinels(servers: RedisServers, addresses: Sequence[str]) -> Captured:
     for address in addresses:
         with suppress(EngineError):
-            if watching := watchers.find(servers, address):
+            if watching := watchers.find_sentinels(servers, address):
                 return watching
     return {}
 
@@ -86,19 +87,21 @@ def _ask_servers(servers: RedisServers, addresses: Sequence[str]) -> dict[str, F
     return infos
 
 
-def _server_of(named: Fields, infos: Mapping[str, Fields], names: Mapping[str, Sequence[str]]) -> str:
+def _find_named_server(named: Fields, infos: Mapping[str, Fields], names: Mapping[str, Sequence[str]]) -> str:
     """Returns the address of the server that the Sentinels name, if it answers. Its ID changes with a restart."""
     if not named:
         return ""
     by_id = (address for address, info in infos.items() if info["run_id"] == named["runid"])
     by_name = (
-        address for address in infos if identity(join_address(named["ip"], named["port"])) in names[address]
+        address
+        for address in infos
+        if normalize_address(join_address(named["ip"], named["port"])) in names[address]
     )
     return next(by_id, "") or next(by_name, "")
 
 
 def _demote(servers: RedisServers, own: str, infos: Mapping[str, Fields], primary: str) -> Demotion:
-    """If the Sentinels name no server, the primary that has run the longest stays."""
+    """Makes `own` a replica of `primary`. Without one, the primary that has run the longest stays."""
     if not primary:
         primaries = (address for address in sorted(infos) if infos[address]["role"] == "master")
         oldest = max(primaries, key=lambda address: infos[address]["uptime_in_seconds"])

@@ -14,9 +14,10 @@ REPLICATION_FLAGS = frozenset("SM")  # of a replica's connection, and of the pri
 
 
 def read(node: Node) -> list[Elector]:
+    """Returns the Sentinels that are connected to the node, each with the time since its last ping."""
     if node.connection.sentinel:  # the node is a Sentinel itself
         return []
-    clients = [client for client in _clients(node) if "U" not in client["flags"]]  # without Unix sockets
+    clients = [client for client in _list_clients(node) if "U" not in client["flags"]]  # without Unix sockets
     own_hosts = {_host(client) for client in clients if client["cmd"] in ("client", "client|list")}
     node_hosts = {_host(client) for client in clients if REPLICATION_FLAGS & set(client["flags"])}
     latest: dict[str, Elector] = {}
@@ -32,7 +33,8 @@ def _host(client: dict[str, str]) -> str:
     return client["addr"].rpartition(":")[0].strip("[]")
 
 
-def _clients(node: Node) -> list[dict[str, str]]:
+def _list_clients(node: Node) -> list[dict[str, str]]:
+    """Returns the rows of CLIENT LIST. If that is forbidden, it raises Refused where Sentinels watch."""
     servers, is_watched = RedisServers(node.connection), False
     try:
         return list(servers.ask(node.own_address, "CLIENT LIST"))
@@ -40,7 +42,7 @@ def _clients(node: Node) -> list[dict[str, str]]:
         raise
     except EngineError:
         with suppress(EngineError):
-            is_watched = watchers.count(servers, node.own_address) > 0
+            is_watched = watchers.count_sentinels(servers, node.own_address) > 0
     if is_watched:
         raise Refused(
             f"Can't find the Sentinels of {node.name}: it refuses `CLIENT LIST`.",

@@ -14,7 +14,7 @@ SENTINEL = "Sentinel"
 
 
 def sentinel_failover(down_after: int | None = None) -> Failover:
-    """After `down_after` milliseconds, the Sentinels agree, elect one of them, and promote a replica."""
+    """Returns the expected failover time: `down_after` milliseconds, and time to elect and promote."""
     return Failover.by((down_after or 30_000) / 1000 + 5, f"Sentinel's {DOWN_AFTER}", down_after)
 
 
@@ -108,7 +108,7 @@ class Sentinel(Manager):
         back: bool = False,
     ) -> Captured:
         servers = RedisServers(node.connection)
-        watching = watchers.find(servers, servers.address_of(node))
+        watching = watchers.find_sentinels(servers, servers.address_of(node))
         if watching and (to or back):
             raise Refused(
                 f"Sentinels of {node.name} choose the next primary themselves, so you can't choose it.",

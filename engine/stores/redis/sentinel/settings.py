@@ -21,38 +21,38 @@ SENTINEL_CLIENT = re.compile(r" addr=(\S+) .* name=sentinel-\w+-pubsub ")
 
 
 async def read(node: Node) -> dict[str, str] | None:
-    """Returns None if no Sentinel watches the primary. Raises WireError or ServerError."""
+    """Returns the Sentinels' settings for this primary, or None without any. Raises WireError or ServerError."""
     async with redis_client(node) as client:
         if client.sentinel:
-            return await _of_sentinel(client, client.address, "name", client.sentinel)
+            return await _read_from_sentinel(client, client.address, "name", client.sentinel)
         sockets = SENTINEL_CLIENT.findall((await client.call("CLIENT", "LIST", "TYPE", "pubsub")).decode())
         if not sockets:
             return None
         run_id = (await info(client, "server"))["run_id"]
     addresses = await asyncio.to_thread(_sentinel_addresses, sockets)
-    found = await asyncio.gather(*(_of_sentinel(client, at, "runid", run_id) for at in addresses))
+    found = await asyncio.gather(*(_read_from_sentinel(client, at, "runid", run_id) for at in addresses))
     return max(found, key=lambda each: int(each.get(DOWN_AFTER, 0)), default={})
 
 
 def _sentinel_addresses(sockets: list[str]) -> list[str]:
-    """Where the Sentinels that opened these sockets listen. Their own announcements come only every 2 s."""
+    """Returns where the Sentinels behind these sockets listen, without the 2 s wait for their announcements."""
     connections = [each for each in psutil.net_connections("tcp") if each.raddr and each.pid]
     addresses = []
     for socket in sockets:
         host = split_address(socket)[0]
         # The kernel gives the same local port to several connections if their destinations differ.
-        owners = [each.pid for each in connections if listening.reached(*each.laddr) == socket]
+        owners = [each.pid for each in connections if listening.reachable_address(*each.laddr) == socket]
         if sentinels := [
             pid for pid in owners if pid and listening.of_process(pid).program in Facts.programs
         ]:
             addresses += listening.addresses(sentinels)
         elif not ipaddress.ip_address(host).is_loopback:
-            addresses.append(listening.reached(host, SENTINEL_PORT))
+            addresses.append(listening.reachable_address(host, SENTINEL_PORT))
     return addresses
 
 
-async def _of_sentinel(client: Redis, address: str, key: str, value: str) -> dict[str, str]:
-    """The settings for the primary whose `key` has `value`."""
+async def _read_from_sentinel(client: Redis, address: str, key: str, value: str) -> dict[str, str]:
+    """Returns the Sentinel's settings for the primary whose field `key` has `value`, or {}."""
     host, port = split_address(address)
     with suppress(ServerError, WireError):
         for primary in await list_from_sentinel(replace(client, host=host, port=port), "MASTERS"):

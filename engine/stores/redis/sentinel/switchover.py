@@ -22,13 +22,14 @@ class SentinelSwitchover(Switchover):
         return RedisServers.of(self.captured)
 
     def leader(self) -> str:
-        leader, _ = self._named()
+        leader, _ = self._poll_sentinels()
         if leader is None:
             raise Unreachable("The Sentinels disagree about the primary.", "Retrying.")
         return leader
 
     def hand_over(self) -> str:
-        before, _ = self._named()
+        """Asks a Sentinel for a failover, waits for the new primary, and returns its address."""
+        before, _ = self._poll_sentinels()
         why = EngineError("No Sentinel accepted the failover command.")
         for place in self.captured["sentinels"]:
             try:
@@ -42,7 +43,7 @@ class SentinelSwitchover(Switchover):
             raise why
         end = time.monotonic() + TIMEOUT
         while time.monotonic() < end:
-            now, _ = self._named()
+            now, _ = self._poll_sentinels()
             if now not in (None, before):
                 return str(now)
             time.sleep(POLL_INTERVAL)
@@ -53,8 +54,9 @@ class SentinelSwitchover(Switchover):
         return "" if servers.run_id(leader) == servers.run_id(self.captured["me"]) else leader
 
     def led(self) -> ReadBack:
+        """Checks that the server that most Sentinels name is the primary, and that the old one no longer is."""
         servers, old = self._servers, self.captured["me"]
-        place, number = self._named()
+        place, number = self._poll_sentinels()
         if place is None:
             return ReadBack(False, "the Sentinels disagree about the primary")
         if not servers.is_primary(place):
@@ -63,7 +65,7 @@ class SentinelSwitchover(Switchover):
             return ReadBack(False, f"{place} is the primary, and {old} still acts as one too")
         return ReadBack(True, f"{place} is the primary, confirmed by {number}")
 
-    def _named(self) -> tuple[str | None, str]:
+    def _poll_sentinels(self) -> tuple[str | None, str]:
         """Returns the primary that most of the Sentinels name, or None, and how many name it, in words."""
         votes: Counter[str] = Counter()
         sentinels, question = self.captured["sentinels"], ("GET-MASTER-ADDR-BY-NAME", self.captured["master"])

@@ -13,17 +13,17 @@ from engine.target.capabilities import Captured
 HELLO_TIMEOUT = 4.5  # seconds within which every Sentinel is heard; each announces itself every two
 
 
-def count(servers: RedisServers, address: str) -> int:
-    (_, number), *_ = _pairs(servers.ask(address, "PUBSUB", "NUMSUB", HELLO_CHANNEL))
+def count_sentinels(servers: RedisServers, address: str) -> int:
+    (_, number), *_ = _subscriber_counts(servers.ask(address, "PUBSUB", "NUMSUB", HELLO_CHANNEL))
     return number
 
 
-def find(servers: RedisServers, address: str) -> Captured:
-    """The Sentinels that watch the server, and their name for its service; empty where there are none."""
-    number = count(servers, address)
+def find_sentinels(servers: RedisServers, address: str) -> Captured:
+    """Returns the Sentinels that watch the server and their name for its service, or {} without any."""
+    number = count_sentinels(servers, address)
     if not number:
         return {}
-    said = _hellos(servers, address, number)
+    said = _collect_hellos(servers, address, number)
     if not said:
         raise Unreachable(
             f"Sentinels monitor {address}, but chaosboard could not find their addresses.", "Try again."
@@ -33,7 +33,7 @@ def find(servers: RedisServers, address: str) -> Captured:
     return {"sentinels": places, "master": names.most_common(1)[0][0]}
 
 
-def _hellos(servers: RedisServers, address: str, number: int) -> list[Hello]:
+def _collect_hellos(servers: RedisServers, address: str, number: int) -> list[Hello]:
     """Returns the announcements of `number` Sentinels, or of those that are heard in time."""
     import redis
 
@@ -53,8 +53,8 @@ def _hellos(servers: RedisServers, address: str, number: int) -> list[Hello]:
     return list(heard.values())
 
 
-def _pairs(flat: Any) -> list[tuple[Any, int]]:
-    """A mapping of a reply that the client returns as pairs, or as one flat list."""
+def _subscriber_counts(flat: Any) -> list[tuple[Any, int]]:
+    """Returns (channel, count) pairs from a NUMSUB reply, which redis-py gives as pairs or as a flat list."""
     if flat and isinstance(flat[0], list | tuple):
         return [(name, int(number)) for name, number in flat]
     return [(flat[0], int(flat[1]))]

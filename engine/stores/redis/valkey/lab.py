@@ -70,25 +70,27 @@ class Valkey(System):
         ]
         primary = doors[0][0].listen
         pairs = [
-            self._pair(site, i + 1, place, both, primary)
+            self._server_and_sentinel(site, i + 1, place, both, primary)
             for i, (place, both) in enumerate(zip(site.places, doors, strict=True))
         ]
         return [server for server, _ in pairs] + [sentinel for _, sentinel in pairs]
 
-    def _pair(
+    def _server_and_sentinel(
         self, site: Site, i: int, place: Place, doors: tuple[Door, ...], primary: str
     ) -> tuple[Server, Server]:
-        """A server and its Sentinel, which share a node: a partition separates others from both."""
+        """Returns a server and its Sentinel. They share a node, so a partition cuts off both."""
         door, watching = doors
         host, _, port = door.upstream.rpartition(":")
         own, binary = site.door(door.upstream), VALKEY.get()
         at = primary.replace(":", " ")
-        conf = SERVER_CONF + _announced("replica-", door) + (f"replicaof {at}\n" if i > 1 else "")
-        argv = (binary, _write(site, f"v{i}", host, port, conf))
+        conf = SERVER_CONF + _announce_settings("replica-", door) + (f"replicaof {at}\n" if i > 1 else "")
+        argv = (binary, _write_config(site, f"v{i}", host, port, conf))
         server = Server(f"v{i}", own.listen, site.directory, place, argv, behind=own.upstream, doors=doors)
         host, _, port = watching.upstream.rpartition(":")
-        conf = _announced("sentinel ", watching) + SENTINEL_CONF
-        file = _write(site, f"s{i}", host, port, conf, master=MASTER, primary=at, quorum=self.nodes // 2 + 1)
+        conf = _announce_settings("sentinel ", watching) + SENTINEL_CONF
+        file = _write_config(
+            site, f"s{i}", host, port, conf, master=MASTER, primary=at, quorum=self.nodes // 2 + 1
+        )
         sentinel = Server(
             f"s{i}",
             watching.upstream,
@@ -104,24 +106,26 @@ class Valkey(System):
         )
 
     def form(self, cluster: ClusterServers) -> None:
-        """Starts the Sentinels last: they look for replicas when they start, and then only every ten seconds."""
+        """Starts the servers, and then the Sentinels, which look for new replicas only every ten seconds."""
         cluster.launch(cluster.nodes)
-        cluster.wait(lambda: _replicated(cluster.nodes))
+        cluster.wait(lambda: _are_replicas_connected(cluster.nodes))
         cluster.launch(cluster.group(SENTINELS))
         cluster.wait()
 
     def ready(self, cluster: ClusterServers) -> bool:
         others = self.nodes - 1
-        return _replicated(cluster.nodes) and all(_watches(s, others) for s in cluster.group(SENTINELS))
+        return _are_replicas_connected(cluster.nodes) and all(
+            _knows_all_peers(s, others) for s in cluster.group(SENTINELS)
+        )
 
 
-def _announced(what: str, door: Door) -> str:
-    """The configuration of the address that others use; nothing where that is the server's own."""
+def _announce_settings(what: str, door: Door) -> str:
+    """Returns the settings that announce the proxy's address, or "" if others connect directly."""
     host, _, port = door.listen.rpartition(":")
     return ANNOUNCE.format(what, host, port) if door.listen != door.upstream else ""
 
 
-def _write(site: Site, name: str, host: str, port: str, conf: str, **more: Any) -> str:
+def _write_config(site: Site, name: str, host: str, port: str, conf: str, **more: Any) -> str:
     folder = site.fresh(name)
     log = site.directory / f"{name}.log"
     file: Path = folder / "node.conf"
@@ -129,7 +133,7 @@ def _write(site: Site, name: str, host: str, port: str, conf: str, **more: Any) 
     return str(file)
 
 
-def _replicated(nodes: list[Server]) -> bool:
+def _are_replicas_connected(nodes: list[Server]) -> bool:
     roles = [_info(node) for node in nodes]
     leading = [r for r in roles if r.get("role") == "master"]
     return len(leading) == 1 and all(
@@ -149,8 +153,8 @@ def _info(server: Server) -> Json:
         return {}
 
 
-def _watches(sentinel: Server, others: int) -> bool:
-    """Whether a Sentinel knows all replicas and all other Sentinels."""
+def _knows_all_peers(sentinel: Server, others: int) -> bool:
+    """Returns whether the Sentinel knows all replicas and all other Sentinels."""
     try:
         with _client(sentinel) as client:
             known = client.sentinel_master(MASTER)

@@ -39,7 +39,7 @@ def state(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """One warden and one link proxy serve all tests of a file."""
     yield (folder := tmp_path_factory.mktemp("state"))
     end_warden(folder)
-    marked.stop(marked.marked(folder), grace=0)
+    marked.stop(marked.find_processes(folder), grace=0)
 
 
 @pytest.fixture(autouse=True)

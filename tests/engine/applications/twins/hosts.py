@@ -11,7 +11,7 @@ from pathlib import Path
 
 from engine import ROOT
 from engine.host.dns import name_server
-from engine.lab.health import healthy
+from engine.lab.health import is_healthy
 from tests.engine.applications.twins.sweep import Scene, Twins, started
 from tests.engine.applications.twins.systems import APP, App, app_command
 from tests.support.harness.deadline import until
@@ -71,7 +71,7 @@ def contained(folder: Path, sound: bool) -> Iterator[Scene]:
             restart_policy={"Name": "always"},
             volumes=[f"{path}:{path}:ro" for path in shared],
         )
-        until(partial(healthy, "http://127.0.0.1:8080/"))
+        until(partial(is_healthy, "http://127.0.0.1:8080/"))
         node = {
             "address": "127.0.0.1:8080",
             "driver": {"docker": {"container": "web", "base_url": engine.url}},

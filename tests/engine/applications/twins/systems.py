@@ -6,12 +6,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import ClassVar
 
-from engine.lab.health import healthy
+from engine.lab.health import is_healthy
 from engine.lab.programs import VALKEY, Program
 from engine.lab.server import Server
 from engine.lab.site import Site
 from engine.lab.systems import ClusterServers, System
-from engine.stores.redis.valkey.lab import _replicated
+from engine.stores.redis.valkey.lab import _are_replicas_connected
 
 APP = Path(__file__).with_name("app.py")
 
@@ -38,7 +38,7 @@ class App(System):
         return [Server("web", f"{place.host}:{port}", site.directory, place, argv)]
 
     def ready(self, cluster: ClusterServers) -> bool:
-        return healthy(f"http://{cluster.nodes[0].address}/")
+        return is_healthy(f"http://{cluster.nodes[0].address}/")
 
 
 @dataclass(frozen=True)
@@ -65,4 +65,4 @@ class Redis(System):
         return servers
 
     def ready(self, cluster: ClusterServers) -> bool:
-        return _replicated(cluster.nodes)
+        return _are_replicas_connected(cluster.nodes)

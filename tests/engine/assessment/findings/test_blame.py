@@ -7,7 +7,7 @@ import pytest
 from engine.assessment.plan_parts import CHECK, Try
 from engine.assessment.progress import course
 from engine.assessment.reports import formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.judge.fault_effects.traffic_signs import host_bans
 from engine.judge.headline import reasons
 from engine.judge.result import LeaderChange
@@ -78,14 +78,14 @@ def stopped(made, fault="f0", at=9.3):
     ],
 )
 def test_a_finding_hides_nothing_that_another_fault_showed(changes, expected):
-    assert [finding.kind for finding in report(*assessed(changes)).defects] == expected.split()
+    assert [finding.kind for finding in build_report(*assessed(changes)).defects] == expected.split()
 
 
 @pytest.mark.parametrize("kind", ["duplicated", "lost"])
 @pytest.mark.parametrize(("during", "blamed"), [(0, []), (3, []), (25, ["payments"])])
 def test_what_also_happens_without_a_fault_names_no_call(kind, during, blamed):
     marks = {0.5: "", **{3.1 + i / 5: "f0" for i in range(during)}}
-    found = report(PLAN, [marked(run("api -> payments#errors", Taken()), kind, marks)])
+    found = build_report(PLAN, [marked(run("api -> payments#errors", Taken()), kind, marks)])
     # A duplicate is there for all to see, while a missing mark may be a mistake of the effect.
     assert [finding.dependency for finding in found.findings] == [*blamed, *[""] * (kind == "duplicated")]
     assert any("without any fault" in said for said in (*gaps(found), *(f.text for f in found.findings)))
@@ -115,7 +115,9 @@ def test_what_also_happens_without_a_fault_names_no_call(kind, during, blamed):
     ],
 )
 def test_a_single_store_is_blamed_only_for_what_it_forgot(store, times, key):
-    assert keys(report(PLAN, [marked(run(store, Taken()), "lost", dict.fromkeys(times, "f0"))])) == [key]
+    assert keys(build_report(PLAN, [marked(run(store, Taken()), "lost", dict.fromkeys(times, "f0"))])) == [
+        key
+    ]
 
 
 def lost_in_db(errors, plan=PLAN, **effect):
@@ -123,7 +125,7 @@ def lost_in_db(errors, plan=PLAN, **effect):
     logs = [row(in_psycopg(41), service="worker", count=errors, pattern="")] if errors else []
     killed = run("db", Taken(), measurements={"logs": logs})
     killed = marked(killed, "lost", dict.fromkeys([2.5, 2.7, 2.9], "f0"), store="db", **effect)
-    (finding,) = report(plan, [killed]).findings
+    (finding,) = build_report(plan, [killed]).findings
     return finding
 
 
@@ -152,7 +154,7 @@ def test_an_error_with_a_lost_test_id_blames_the_worker_and_is_quoted_first():
     killed = run(
         "db", Taken(), measurements={"logs": [row(in_psycopg(41), service="worker", count=30), of_job]}
     )
-    (finding,) = report(PLAN, [marked(killed, "lost", dict.fromkeys([2.5, 2.7, 2.9], "f0"))]).findings
+    (finding,) = build_report(PLAN, [marked(killed, "lost", dict.fromkeys([2.5, 2.7, 2.9], "f0"))]).findings
     assert (finding.service, finding.location) == ("worker", "shop/prices.py:9")
 
 
@@ -164,12 +166,12 @@ def test_a_store_is_blamed_for_writes_that_were_read_there_whatever_the_worker_l
 def test_a_store_may_have_forgotten_its_latest_writes_only_if_its_settings_allow_that(value, key):
     setting = SettingValue(service="", name="synchronous_commit", value=value)
     killed = marked(run("db", Taken(), settings=(setting,)), "lost", dict.fromkeys([2.5, 2.7, 2.9], "f0"))
-    assert keys(report(PLAN, [killed])) == [key]
+    assert keys(build_report(PLAN, [killed])) == [key]
 
 
 def test_a_cluster_is_not_blamed_for_writes_that_began_while_it_had_no_leader():
     killed = marked(run("queue", Taken()), "lost", dict.fromkeys([3.2, 4.0, 5.0], "f0"))
-    assert keys(report(PLAN, [killed])) == ["lost-effect:api:on-error"]
+    assert keys(build_report(PLAN, [killed])) == ["lost-effect:api:on-error"]
 
 
 def test_the_same_loss_in_several_tables_is_one_reason():
@@ -181,13 +183,13 @@ def test_the_same_loss_in_several_tables_is_one_reason():
 
 def test_a_store_that_the_journey_needs_is_blamed_also_after_a_slow_kill():
     killed = marked(run("cache", Taken(failing=BOTH)), "lost", dict.fromkeys([2.7, 2.9, 3.1], "f0"))
-    assert [finding.key for finding in report(PLAN, [killed]).findings if finding.marks] == [
+    assert [finding.key for finding in build_report(PLAN, [killed]).findings if finding.marks] == [
         "lost-writes:cache:in-crash"
     ]
 
 
 def test_a_single_redis_that_forgot_writes_is_told_to_persist_them():
-    (finding,) = report(PLAN, [marked(run("cache", Taken()), "lost", {2.9: "f0"})]).findings
+    (finding,) = build_report(PLAN, [marked(run("cache", Taken()), "lost", {2.9: "f0"})]).findings
     assert "`appendonly yes` and `appendfsync always`" in finding.fix
 
 
@@ -198,7 +200,7 @@ def test_jobs_that_wait_are_not_lost():
         [stopped(run("worker"))],
         [stopped(run("worker -> queue#down")), Try(CHECK, "2", WORKS)],
     ):
-        found = report(replace(PLAN, steps=(PLAN.step(tries[0].step),)), tries)
+        found = build_report(replace(PLAN, steps=(PLAN.step(tries[0].step),)), tries)
         assert (found.findings, found.verdict) == ((), "unknown")
         assert any("still" in reason for reason in gaps(found))
 
@@ -212,7 +214,7 @@ def test_a_subscriber_that_stops_is_one_finding_and_one_restart():
     plan = small_plan(RESTART)
     plan = replace(plan, steps=(*plan.steps, step("db", "db", ["restart"])))
     ran, tries = driven(plan, answer=answer)
-    found = report(plan, tries)
+    found = build_report(plan, tries)
     assert ran == [DB, CHECK, RESTART, CHECK, CACHE]
     assert [(f.key, f.question) for f in found.findings] == [("no-reconnect:api:db", "hanging")]
     assert not found.cell("order", "api", "db").recovered
@@ -221,7 +223,7 @@ def test_a_subscriber_that_stops_is_one_finding_and_one_restart():
 def test_a_fault_that_broke_the_application_is_not_repeated_for_a_lesser_finding():
     storm = {key: replace(taken, calls=16) for key, taken in STUCK.items()}
     ran, tries = driven(small_plan(RESTART), storm, failing(1))
-    found = report(small_plan(RESTART), tries)
+    found = build_report(small_plan(RESTART), tries)
     assert ran == [DB, CHECK, RESTART, CHECK, CACHE]
     assert ([f.kind for f in found.unconfirmed], found.complete) == (["retry-storm"], True)
 
@@ -235,21 +237,21 @@ def test_a_step_whose_preparation_breaks_the_application_is_given_up():
 
     ran, tries = driven(small_plan(RESTART), answer=answer)
     assert ran == [DB, *[CACHE, CHECK, RESTART, CHECK] * 2]
-    assert not report(small_plan(RESTART), tries).findings
+    assert not build_report(small_plan(RESTART), tries).findings
 
 
 def test_a_journey_that_works_after_a_new_login_shows_no_missing_reconnect():
     plan = replace(PLAN, journeys=tuple(replace(journey, logs_in=True) for journey in PLAN.journeys))
     stuck = run("api -> db#down", Taken(failing=BOTH, stuck=BOTH))
-    assert keys(report(plan, [stuck, Try(CHECK, "2", REFUSED)])) == ["no-reconnect:api:db"]
-    found = report(plan, [stuck, Try(CHECK, "2", WORKS)])
+    assert keys(build_report(plan, [stuck, Try(CHECK, "2", REFUSED)])) == ["no-reconnect:api:db"]
+    found = build_report(plan, [stuck, Try(CHECK, "2", WORKS)])
     assert (found.findings, found.unconfirmed) == ((), ())
     assert gaps(found)[-1].endswith("but worked after a new login")
 
 
 def test_a_process_that_exited_is_not_told_to_discard_connections():
     exits = {"exits": [{"service": "api", "node": "n1", "at": 3.2, "back_at": None}]}
-    (finding,) = report(
+    (finding,) = build_report(
         PLAN, [run("api -> db#down", Taken(failing=BOTH, stuck=BOTH), measurements=exits)]
     ).findings
     assert finding.text == "api exited while db was down, and nothing started it again."
@@ -263,9 +265,9 @@ def test_a_failover_gets_the_time_of_its_settings():
     plan = replace(PLAN, services=services)
 
     def found(taken, **changes):
-        return report(plan, [run("queue", taken, number=number, **changes) for number in "12"]).findings
+        return build_report(plan, [run("queue", taken, number=number, **changes) for number in "12"]).findings
 
-    assert formats.figures(report(plan, [run("queue")]).cell("order", "api", "queue")) == [
+    assert formats.cell_figures(build_report(plan, [run("queue")]).cell("order", "api", "queue")) == [
         "failover in 3.00 s"
     ]
     assert not found(Taken(30, ORDER))
@@ -290,17 +292,17 @@ def test_a_failover_gets_the_time_of_its_settings():
     ],
 )
 def test_the_matrix_counts_effects_also_after_a_repeat_without_losses(key, column):
-    found = report(PLAN, [run(key, Taken(lost={"mailed": 2})), run(key, Taken(), number="2")])
+    found = build_report(PLAN, [run(key, Taken(lost={"mailed": 2})), run(key, Taken(), number="2")])
     cell = found.cell("order", *column.split())
-    assert (cell.impact, cell.run, formats.figures(cell)[0]) == ("failed", "1", "2 lost")
+    assert (cell.impact, cell.run, formats.cell_figures(cell)[0]) == ("failed", "1", "2 lost")
     assert found.cell("browse", *column.split()).impact != "failed"
 
 
 def test_runs_that_disagree_give_a_range():
     key = "api -> recommendations#errors"
-    found = report(PLAN, [run(key, STORM), run(key, replace(STORM, calls=10.4), number="2")])
+    found = build_report(PLAN, [run(key, STORM), run(key, replace(STORM, calls=10.4), number="2")])
     assert found.findings[0].text.startswith("api made 10 to 16 calls")
-    assert formats.figures(found.cell("browse", "api", "recommendations")) == ["10 to 16 calls"]
+    assert formats.cell_figures(found.cell("browse", "api", "recommendations")) == ["10 to 16 calls"]
 
 
 @pytest.mark.parametrize(
@@ -317,20 +319,20 @@ def test_runs_that_disagree_give_a_range():
     ],
 )
 def test_only_a_call_that_was_given_up_after_it_connected_shows_a_read_timeout(calls, figure, gap):
-    found = report(replace(PLAN, steps=(PLAN.step(HANG),)), [with_calls(run(HANG, Taken()), **calls)])
-    assert formats.figures(found.cell("browse", "api", "recommendations")) == [figure, "1 call"]
+    found = build_report(replace(PLAN, steps=(PLAN.step(HANG),)), [with_calls(run(HANG, Taken()), **calls)])
+    assert formats.cell_figures(found.cell("browse", "api", "recommendations")) == [figure, "1 call"]
     assert [gap in reason for reason in gaps(found)] == [True] * bool(gap)
 
 
 def test_a_supervisor_that_kills_the_waiting_process_is_no_timeout():
     killed = with_calls(run(HANG, Taken(33, BROWSE, waiting=29.5)), waiting_for=3.0, died=1, died_after=29.5)
-    (finding,) = report(PLAN, [killed]).findings
+    (finding,) = build_report(PLAN, [killed]).findings
     assert finding.text == "api waited more than 29 s for recommendations, until its process ended."
 
 
 def test_a_dependency_that_was_hardly_hit_is_not_called_optional():
     seldom = with_calls(run("api -> cache#down"), calls=1, usual_calls_per_pass=0.0)
-    found = report(replace(PLAN, steps=(PLAN.step(seldom.step),)), [seldom])
+    found = build_report(replace(PLAN, steps=(PLAN.step(seldom.step),)), [seldom])
     assert found.verdict == "unknown"
     assert {cell.impact for cell in found.matrix} == {"untested"}
     assert {arrow.measured for arrow in found.arrows} == {""}
@@ -342,7 +344,7 @@ def test_a_blocked_host_ends_the_assessment_and_is_no_finding():
     ran, tries = driven(
         plan := small_plan(RESTART), STUCK, lambda _, result, n: replace(result, expectations=(ban,))
     )
-    assert (ran, report(plan, tries).verdict) == ([DB], "unknown")
+    assert (ran, build_report(plan, tries).verdict) == ([DB], "unknown")
     assert course.next_action(plan, tries).text == "Flush the host cache. Then assess again."
 
 
@@ -351,4 +353,4 @@ def test_a_process_that_the_next_run_starts_has_not_recovered_by_itself():
     ran, tries = driven(
         small_plan(), STUCK, lambda _, result, n: result if n else replace(result, measurements=exits)
     )
-    assert (ran, keys(report(small_plan(), tries))) == ([DB, CHECK, CACHE], ["crash:api:db"])
+    assert (ran, keys(build_report(small_plan(), tries))) == ([DB, CHECK, CACHE], ["crash:api:db"])

@@ -7,7 +7,7 @@ import pytest
 
 from engine.assessment.plan_parts import CHECK, Try
 from engine.assessment.reports import baseline
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.result import Report
 from engine.collectors.shared.log_lines import level_of
 from engine.collectors.shared.log_reader import LogReader
@@ -79,7 +79,7 @@ def after_outage(logs: list[Row], *, stops: bool = True, **more: Any) -> Report:
     plan, key = shop_plan(), "api -> db#down"
     run = tried(plan, key, {key: Taken(failing=BOTH, lost={"mailed": 9 * stops}, **more)}, "1")
     run = with_effects(run, "mailed", missing_since=9 * stops)
-    return report(plan, [changed(run, measurements={**run.result.measurements, "logs": logs})])
+    return build_report(plan, [changed(run, measurements={**run.result.measurements, "logs": logs})])
 
 
 @pytest.mark.parametrize(
@@ -111,7 +111,7 @@ def test_work_that_a_full_disk_stops_gets_a_fix_for_writes(log: str, kind: str) 
         tried(plan, disk.key, {disk.key: Taken(lost={"stored": 9})}, "1"), "stored", missing_since=9
     )
     run = changed(run, measurements={**run.result.measurements, "logs": logged(log)})
-    (found,) = report(plan, [run, replace(run, run="2")]).defects
+    (found,) = build_report(plan, [run, replace(run, run="2")]).defects
     assert (found.kind, found.fix.startswith("Make api continue after a failed write")) == (kind, True)
     assert found.text.endswith("after the disk of api had room again.")
 
@@ -124,7 +124,7 @@ def test_a_thread_whose_work_goes_on_is_no_defect() -> None:
 def test_a_thread_that_ended_without_any_effect_to_watch_is_not_tested() -> None:
     plan = shop_plan()
     run = changed(tried(plan, "api -> db#down", {}, "1"), measurements={"logs": logged(THREAD)})
-    found = report(replace(plan, journeys=tuple(replace(j, effects=()) for j in plan.journeys)), [run])
+    found = build_report(replace(plan, journeys=tuple(replace(j, effects=()) for j in plan.journeys)), [run])
     assert states(found)["background-stopped"] != "clear"
     assert any("no data check shows whether its work continues" in gap.reason for gap in found.not_tested)
 
@@ -156,10 +156,10 @@ def test_a_handler_that_works_again_is_not_blamed_for_work_that_stopped(
 
 def test_a_baseline_with_no_reconnect_knows_the_thread_and_both_close() -> None:
     earlier, now, fixed = after_outage([]), after_outage(logged(THREAD)), after_outage([], stops=False)
-    compared = baseline.compared(now, earlier)
+    compared = baseline.compare_with_baseline(now, earlier)
     assert ([f.new for f in compared.defects], compared.fixed) == ([False], ())
-    assert [f.kind for f in baseline.compared(fixed, earlier).fixed] == ["no-reconnect"]
-    assert [f.kind for f in baseline.compared(fixed, now).fixed] == ["background-stopped"]
+    assert [f.kind for f in baseline.compare_with_baseline(fixed, earlier).fixed] == ["no-reconnect"]
+    assert [f.kind for f in baseline.compare_with_baseline(fixed, now).fixed] == ["background-stopped"]
 
 
 def after_slow_start(error: str, answers_at: float = 29.0, kind: str = "postgres") -> Report:
@@ -175,7 +175,7 @@ def after_slow_start(error: str, answers_at: float = 29.0, kind: str = "postgres
         *logged(traceback(33, error), count=90, at=answers_at, last_at=69.0),
     ]
     run = changed(run, probes=(*run.result.probes, probe), measurements={"logs": logs})
-    return report(plan, [run])
+    return build_report(plan, [run])
 
 
 @pytest.mark.parametrize(
@@ -207,7 +207,7 @@ def after_idle_reset(logs: list[Row], hits: int, connections: int = 1, longest: 
     plan = replace(shop_plan(), steps=(step("api", "db", ["idle-reset"]),))
     runs = [tried(plan, "api -> db", {"api -> db": Taken(connections_hit=hits)}, n) for n in "12"]
     calls = (replace(runs[0].result.calls[0], connections=connections, longest_wait=longest),)
-    return report(plan, [changed(run, calls=calls, measurements={"logs": logs}) for run in runs])
+    return build_report(plan, [changed(run, calls=calls, measurements={"logs": logs}) for run in runs])
 
 
 POOLED = traceback(17, "sqlalchemy.exc.InterfaceError: connection is closed", inner=ALCHEMY)
@@ -225,7 +225,9 @@ def test_a_failed_request_with_the_error_of_a_dead_connection_needs_no_second_ru
     run = tried(plan, "api -> db", {"api -> db": Taken(6, ["browse"], until=0.2, connections_hit=5)}, "1")
     run = changed(run, measurements={"logs": logged(traceback(17, f"OSError: {error}"))})
     later = [tried(plan, "api -> db", {}, n) for n in "23"]
-    assert [each.kind for each in report(plan, [run, *later]).defects] == ["stale-connection"] * is_found
+    assert [each.kind for each in build_report(plan, [run, *later]).defects] == [
+        "stale-connection"
+    ] * is_found
 
 
 @pytest.mark.parametrize(("log", "hits"), [(POOLED, 5), (PLAIN, 1)], ids=["pool", "shared connection"])
@@ -264,7 +266,7 @@ def test_a_long_call_that_the_reset_interrupted_is_no_stale_connection() -> None
 def test_a_missing_timeout_does_not_hide_that_idle_connections_are_checked() -> None:
     plan = replace(shop_plan(), steps=(step("api", "db", ["hanging", "half-open", "idle-reset"]),))
     waits = Taken(33, BOTH, waiting=32.8, dead=DeadConnections(2, kept_for=32.8))
-    found = states(report(*assessed({"api -> db#hanging": waits, "api -> db#half-open": waits}, plan)))
+    found = states(build_report(*assessed({"api -> db#hanging": waits, "api -> db#half-open": waits}, plan)))
     assert (found["no-timeout"], found["stale-connection"]) == ("found", "clear")
 
 
@@ -276,7 +278,7 @@ def after_hang(longest: float, timeout: float | None, innermost: str = "", **sta
     inner = f'"/usr/lib/python3.11/ssl.py", line 596, in {innermost}'
     stacks = logged(traceback(39, "", inner=inner), count=20, total=32, **stack) if innermost else []
     run = changed(run, journeys=tuple(journeys), measurements={"stacks": stacks})
-    return report(plan, [run, Try(CHECK, "2", result(plan.step(CHECK), []))])
+    return build_report(plan, [run, Try(CHECK, "2", result(plan.step(CHECK), []))])
 
 
 def test_a_wait_counts_only_on_an_open_call() -> None:
@@ -305,5 +307,5 @@ def test_only_an_outage_that_a_health_page_could_notice_clears_it(
     key: str, taken: Taken, is_clear: bool
 ) -> None:
     plan = shop_plan()
-    found = states(report(plan, [tried(plan, key, {key: taken}, "1")]))
+    found = states(build_report(plan, [tried(plan, key, {key: taken}, "1")]))
     assert (found["blind-health-check"] == "clear") == is_clear

@@ -7,7 +7,7 @@ import pytest
 from engine.assessment import wording
 from engine.assessment.plan_parts import CHECK, Try
 from engine.assessment.reports import baseline
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.runs import findings_of
 from engine.judge.result import Operations, Outage, Recovery
 from engine.judge.result_parts.call_result import CallsOfJourney, CallsUnderFault
@@ -66,17 +66,17 @@ def test_a_caller_without_calls_has_a_breaker_only_if_it_can_connect(dependency,
     made = run(f"api -> {dependency}#down", STUCK)
     made = with_calls(made, journeys=(CallsOfJourney("order", 1.0, 1.0, after),), **calls)
     made = with_logs(made, *(traceback(7, error) for error in logs))
-    assert keys(report(PLAN, [made, STILL_BROKEN])) == [f"{kind}:api:{dependency}"]
+    assert keys(build_report(PLAN, [made, STILL_BROKEN])) == [f"{kind}:api:{dependency}"]
 
 
 def test_a_breaker_that_one_failed_call_opens_is_named_and_closes_with_that_call():
     plan = plan_with_calls()
     made = traced_run(plan, {("POST /charges", "request-lost"): [{"first": FAILED, "broken": "requests"}]})
-    assert keys(report(plan, [made])) == ["no-reconnect:api:payments"]
+    assert keys(build_report(plan, [made])) == ["no-reconnect:api:payments"]
     silent = CallsUnderFault("f1", "payments", connections=3, journeys=(CallsOfJourney("order", 0, 1, 0),))
-    weak = report(plan, [changed(made, calls=(silent,))])
+    weak = build_report(plan, [changed(made, calls=(silent,))])
     assert keys(weak) == ["slow-recovery:api:payments"]
-    assert baseline.compared(report(plan, [traced_run(plan)]), weak).fixed == weak.findings
+    assert baseline.compare_with_baseline(build_report(plan, [traced_run(plan)]), weak).fixed == weak.findings
 
 
 @pytest.mark.parametrize(("timeout", "waiting", "is_found"), [(30.018, 30.4, False), (2.0, 30.4, True)])
@@ -84,7 +84,7 @@ def test_a_call_that_has_just_reached_its_timeout_has_one(timeout, waiting, is_f
     hang = run(HANG, Taken(33, BROWSE, timeout=timeout, waiting=waiting))
     unreachable = run(HANG, Taken(33, BROWSE, waiting=waiting), number="2")
     for tries in ([hang], [hang, unreachable]):
-        found = report(PLAN, tries)
+        found = build_report(PLAN, tries)
         assert ("no-timeout" in {each.kind for each in (*found.findings, *found.unconfirmed)}) is is_found
 
 
@@ -104,7 +104,7 @@ def test_a_worker_has_stopped_only_if_its_other_losses_do_not_explain_the_last_o
         **{10.0 + i / 5: "f0" for i in range(12)},
     }
     made = marked(run("worker -> queue#down"), "lost", marks, last_found_at=9.9, missing_since=12)
-    assert [key for key in keys(report(PLAN, [made, STILL_BROKEN])) if "reconnect" in key] == expected
+    assert [key for key in keys(build_report(PLAN, [made, STILL_BROKEN])) if "reconnect" in key] == expected
 
 
 @pytest.mark.parametrize(
@@ -116,7 +116,7 @@ def test_a_worker_has_stopped_only_if_its_other_losses_do_not_explain_the_last_o
 )
 def test_writes_that_no_fault_is_known_to_have_lost_open_no_finding(counts, reason):
     unknown = {"verdict": Verdict.UNKNOWN, "lost": None, "missing": 40, "acknowledged": 60}
-    found = report(PLAN, [with_effects(run("worker -> queue#down"), "mailed", **unknown, **counts)])
+    found = build_report(PLAN, [with_effects(run("worker -> queue#down"), "mailed", **unknown, **counts)])
     assert (found.findings, reason in gaps(found)) == ((), True)
 
 
@@ -124,7 +124,9 @@ def test_writes_that_no_fault_is_known_to_have_lost_open_no_finding(counts, reas
 def test_a_recovery_that_a_busy_host_leaves_in_doubt_opens_no_finding(in_doubt, expected):
     made = run("api -> db#down", STUCK)
     probes = tuple(replace(probe, in_doubt=in_doubt) for probe in made.result.probes)
-    assert keys(report(PLAN, [changed(made, probes=probes, doubt="this host was overloaded")])) == expected
+    assert (
+        keys(build_report(PLAN, [changed(made, probes=probes, doubt="this host was overloaded")])) == expected
+    )
 
 
 @pytest.mark.parametrize(("back", "severity"), [(None, "critical"), (5.0, "low")])
@@ -132,7 +134,7 @@ def test_the_crash_of_a_child_process_is_critical_if_its_service_stays_down(back
     made = run("worker -> db#down", Taken(exits=[{"service": "worker", "worker": True, "status": 1}]))
     checks = Recovery("worker", "worker", outages=(Outage(3.2, back, None, 0.2),))
     made = changed(made, probes=(*made.result.probes, checks))
-    (found,) = report(PLAN, [made, replace(made, run="2")]).findings
+    (found,) = build_report(PLAN, [made, replace(made, run="2")]).findings
     assert (found.kind, found.severity) == ("crash", severity)
 
 
@@ -151,7 +153,7 @@ def test_the_last_job_of_a_killed_queue_is_blamed_on_the_worker_only_if_the_queu
     made = marked(
         run("queue", Taken(), operations=operations), "lost", {2.9: "f0"}, acknowledged=125, found=225
     )
-    (found,) = report(plan, [made]).findings
+    (found,) = build_report(plan, [made]).findings
     assert (found.key, found.text.startswith("1 of 125 orders")) == (key, True)
     assert ("can't tell whether the loss was on the way" in found.text) == (operations is None)
     assert found.fix.startswith("Make the sender wait") == (operations is None)
@@ -167,7 +169,7 @@ def test_requests_that_only_waited_are_not_called_failed(timed_out, title):
 def test_a_cell_has_the_recovery_of_the_run_that_it_links_to():
     key = "api -> db#down"
     slow, quick = run(key, Taken(6, BOTH, until=36.3)), run(key, Taken(6, BOTH, until=7.6), number="2")
-    cell = report(PLAN, [slow, quick]).cell("order", "api", "db")
+    cell = build_report(PLAN, [slow, quick]).cell("order", "api", "db")
     assert (cell.run, round(cell.recovery_time, 1), cell.recovery) == ("2", 7.6, 1.5)
 
 
@@ -175,8 +177,8 @@ def test_a_cell_has_the_recovery_of_the_run_that_it_links_to():
 def test_a_journey_without_a_call_is_slower_only_behind_calls_that_took_long(timeout, label):
     made = run(HANG, Taken(slower=BOTH, timeout=timeout))
     journeys = (replace(j, faults=(replace(j.faults[0], p50=0.9),)) for j in made.result.journeys)
-    found = report(PLAN, [changed(made, journeys=tuple(journeys))])
-    assert wording.label(found.cell("order", "api", "recommendations"), found).text == label
+    found = build_report(PLAN, [changed(made, journeys=tuple(journeys))])
+    assert wording.cell_label(found.cell("order", "api", "recommendations"), found).text == label
 
 
 @pytest.mark.parametrize(

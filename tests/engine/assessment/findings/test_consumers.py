@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from engine.assessment.advice.libraries import advice
+from engine.assessment.advice.libraries import advise_on_library
 from engine.assessment.plan_parts import Try
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.experiment import Experiment
 from tests.support.records.applications import planned, shop
 from tests.support.records.assessed import BOTH, SERVICES, Taken, result, shop_plan, step
@@ -42,7 +42,7 @@ def test_the_users_of_kafka_are_killed_while_a_dependency_is_down(kind: str, ask
 @pytest.mark.parametrize(("lost", "kinds"), [(1, ["lost-effect"]), (0, [])])
 def test_only_a_job_that_the_kill_has_lost_is_a_defect(lost: int, kinds: list[str]) -> None:
     taken = [Taken(2, lost={"mailed": lost}), Taken(3, BOTH, calls=16), Taken(1, BOTH, until=30)]
-    found = report(
+    found = build_report(
         replace(shop_plan(), steps=(KILL,)), [Try(KILL.key, run, result(KILL, taken)) for run in "12"]
     )
     assert [(each.kind, each.service) for each in found.findings] == [(kind, "api") for kind in kinds]
@@ -64,7 +64,7 @@ def test_users_that_wait_while_a_producer_sends_again_have_no_timeout(
         for each in run.journeys
     )
     tries = [Try(asked.key, number, replace(run, journeys=journeys)) for number in "12"]
-    found = report(replace(shop_plan(), steps=(asked,), services=services), tries)
+    found = build_report(replace(shop_plan(), steps=(asked,), services=services), tries)
     assert [each.kind for each in found.defects] == kinds
 
 
@@ -107,7 +107,7 @@ def test_users_that_wait_while_a_producer_sends_again_have_no_timeout(
 def test_the_fix_names_the_properties_of_spring_boot_only_there(
     finding: str, dependency: str, texts: list[str], code: list[str]
 ) -> None:
-    found = advice(finding, dependency, texts)
+    found = advise_on_library(finding, dependency, texts)
     assert bool(found) == bool(code)
     assert all(found and each in found.words for each in code)
     assert not found or ("DefaultErrorHandler" in found.words) == ("DefaultErrorHandler" in code)
@@ -115,7 +115,7 @@ def test_the_fix_names_the_properties_of_spring_boot_only_there(
 
 def test_a_celery_task_that_raises_is_told_to_retry() -> None:
     raised = "[ERROR/ForkPoolWorker-2] Task tasks.store[4e0afa6e-8009] raised unexpected: OperationalError()"
-    found = advice("lost-effect", "postgres", [raised])
+    found = advise_on_library("lost-effect", "postgres", [raised])
     assert found
     assert (found.library, "autoretry_for" in found.words) == ("Celery", True)
-    assert not advice("lost-effect", "postgres", ["celery@host ready."])
+    assert not advise_on_library("lost-effect", "postgres", ["celery@host ready."])

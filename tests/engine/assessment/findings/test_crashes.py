@@ -7,7 +7,7 @@ import pytest
 
 from engine.assessment.commands import verification
 from engine.assessment.reports import baseline
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.signs import reading
 from tests.engine.assessment.findings.test_causes import logged, traceback
 from tests.support.records.assessed import BOTH, Taken, shop_plan, tried
@@ -32,11 +32,11 @@ def runs(*logs):
 
 
 def assessed(*logs):
-    return report(PLAN, list(runs(*logs)))
+    return build_report(PLAN, list(runs(*logs)))
 
 
 def stored(*findings):
-    return baseline.parse(json.dumps({"findings": findings}).encode())
+    return baseline.parse_baseline(json.dumps({"findings": findings}).encode())
 
 
 @pytest.mark.parametrize(("first", "second"), [(CHARGE, REFUND), (EVENT, REJECTION)])
@@ -44,24 +44,26 @@ def test_two_crashes_are_two_findings_and_the_first_closes(first, second):
     weak = assessed(first, second).defects
     assert {finding.evidence[1].text for finding in weak} == {first.strip(), second.strip()}
     (gone,) = assessed(first).defects
-    compared = baseline.compared(assessed(second), stored(*(finding.to_dict() for finding in weak)))
+    compared = baseline.compare_with_baseline(
+        assessed(second), stored(*(finding.to_dict() for finding in weak))
+    )
     assert [finding.key for finding in compared.fixed] == [gone.key]
     assert ([finding.new for finding in compared.defects], compared.still_open) == ([False], ())
-    assert reading.passed(gone, PLAN, list(runs(second)))
+    assert reading.is_finding_fixed(gone, PLAN, list(runs(second)))
 
 
 @pytest.mark.parametrize("later", [traceback(19, "KeyError: id", function="charge"), REJECTION, ""])
 def test_a_crash_stays_one_open_finding_with_another_line_or_error_or_without_its_frames(later):
     (found,) = assessed(CHARGE, later).defects
-    compared = baseline.compared(assessed(later), stored(found.to_dict()))
+    compared = baseline.compare_with_baseline(assessed(later), stored(found.to_dict()))
     assert ([finding.new for finding in compared.defects], compared.fixed) == ([False], ())
-    assert not reading.passed(found, PLAN, list(runs(later)))
+    assert not reading.is_finding_fixed(found, PLAN, list(runs(later)))
 
 
 def test_a_crash_under_the_key_of_an_earlier_release_stays_known_and_closes():
     old = replace(assessed(EVENT).defects[0], key=KEY)
     assert verification.finding_of(KEY, assessed(EVENT)).key != KEY
-    compared = baseline.compared(assessed(EVENT), stored(old.to_dict()))
+    compared = baseline.compare_with_baseline(assessed(EVENT), stored(old.to_dict()))
     assert ([finding.new for finding in compared.defects], compared.fixed) == ([False], ())
-    assert baseline.compared(assessed(), stored(old.to_dict())).fixed
-    assert reading.passed(old, PLAN, list(runs()))
+    assert baseline.compare_with_baseline(assessed(), stored(old.to_dict())).fixed
+    assert reading.is_finding_fixed(old, PLAN, list(runs()))

@@ -12,7 +12,7 @@ from markdown_it import MarkdownIt
 from engine.assessment.advice import libraries
 from engine.assessment.commands.sarif import Checkout
 from engine.assessment.reports import formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.result import CodeLine, Excerpt, Report
 from tests.support.records.assessed import BOTH, WEAK, Taken, example_report, shop_plan, tried
 
@@ -40,7 +40,9 @@ def row(text, **more):
 def report_of(key, changes=WEAK, **measurements):
     plan = shop_plan()
     run = tried(plan, key, changes, "1")
-    return report(plan, [replace(run, result=replace(run.result, measurements={"logs": [], **measurements}))])
+    return build_report(
+        plan, [replace(run, result=replace(run.result, measurements={"logs": [], **measurements}))]
+    )
 
 
 def finding_of(key, **measurements):
@@ -260,6 +262,6 @@ def test_the_fix_of_a_hard_dependency_has_the_fallback_and_never_a_longer_timeou
     run = tried(plan, HANG, {HANG: taken}, "1")
     calls = tuple(replace(each, client="Python-urllib/3.11") for each in run.result.calls)
     runs = [replace(run, run=id, result=replace(run.result, calls=calls)) for id in "12"]
-    (fix,) = (each.fix for each in report(plan, runs).findings if each.kind == "hard-dependency")
+    (fix,) = (each.fix for each in build_report(plan, runs).findings if each.kind == "hard-dependency")
     assert fix.startswith(start)
     assert "answer without the result" in fix

@@ -9,7 +9,7 @@ from engine.assessment.advice import diagnosis, remedies
 from engine.assessment.diagnosis import rule_checks
 from engine.assessment.questions import Questions, Subject
 from engine.assessment.reports import formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.runs import failures
 from engine.collectors import Entry, NodeRecording
 from engine.errors import Refused
@@ -128,14 +128,14 @@ def test_a_killed_consumer_that_has_not_resumed_gets_the_same_advice():
     result = record("consumer").result
     (journey,) = result.journeys
     waiting = replace(journey, effects=(replace(journey.effects[0], lost=20, stalled=20),))
-    advice = remedies.for_limits(replace(result, journeys=(waiting,)), "worker", ["consumer"])
+    advice = remedies.advise_on_missed_limits(replace(result, journeys=(waiting,)), "worker", ["consumer"])
     assert "`session.timeout.ms=6000`" in advice[0].words
 
 
 def test_work_that_waited_for_a_failover_asks_for_no_further_node():
     result = record("broker").result
     users = replace(result.users, recovery=replace(result.users.recovery, work=LATE))
-    advice = remedies.for_limits(replace(result, users=users), "kafka", ALL)
+    advice = remedies.advise_on_missed_limits(replace(result, users=users), "kafka", ALL)
     assert "`broker.session.timeout.ms=4000`" in advice[0].words
     assert "`controller.quorum.fetch.timeout.ms=1000`" in advice[0].words
 
@@ -180,7 +180,7 @@ def test_a_loss_of_new_writes_needs_no_repeats_where_no_rule_can_judge_the_run(n
         "fault": "f0",
     }
     document["journeys"][0]["effects"][0] |= {"lost": 3, "stalled": 0, "marks": [mark] * 3}
-    wrong_data = failures.finding_for(run, "missed-limit", "Wrong data", 80, "Lost", run.result.faults)
+    wrong_data = failures.build_run_finding(run, "missed-limit", "Wrong data", 80, "Lost", run.result.faults)
     assert runs.timing.situation_of(wrong_data, replace(run, result=Result.from_dict(document))) == situation
 
 
@@ -189,7 +189,7 @@ def test_the_loss_of_a_zone_names_the_quorum():
     assert found.label == "Lost quorum"
     assert "2 of its 3 controllers are in zone-a (kafka1 and kafka2)" in found.text
     assert found.fix.startswith("Spread the controllers and brokers of kafka over three zones")
-    assert remedies.for_run(record("zone").result, "kafka", ALL)[0].words == found.fix
+    assert remedies.advise_on_run(record("zone").result, "kafka", ALL)[0].words == found.fix
 
 
 @pytest.mark.parametrize(
@@ -246,7 +246,7 @@ def test_only_an_assessment_with_kafka_kills_a_coordinator_and_lists_its_finding
     (fault,) = step.document["faults"]
     assert (fault["for"], fault["kill"]["nodes"]) == ("60s", ["coordinator"])
     assert all("group-coordinator-killed" not in each.asked for each in usual.steps)
-    listed = [{each.kind for each in report(one, []).kinds} for one in (plan, usual)]
+    listed = [{each.kind for each in build_report(one, []).kinds} for one in (plan, usual)]
     assert listed[0] - listed[1] == {"stopped-group", "lost-quorum"}
 
 

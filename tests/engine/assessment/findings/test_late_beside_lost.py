@@ -13,6 +13,6 @@ def test_late_writes_do_not_get_the_fix_for_lost_ones() -> None:
     (late,), (journey,) = runs.findings_of(run), run.result.journeys
     effect = replace(journey.effects[0], lost=1, verdict=Verdict.VIOLATED)
     with_loss = replace(run, result=replace(run.result, journeys=(replace(journey, effects=(effect,)),)))
-    found = failures.of_limit(with_loss, [replace(late, effect=effect.name)], lambda rank: False)
+    found = failures.find_missed_limit(with_loss, [replace(late, effect=effect.name)], lambda rank: False)
     assert found
     assert (found.label, found.fix) == ("Late writes", late.fix)

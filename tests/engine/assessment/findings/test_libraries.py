@@ -10,7 +10,7 @@ from bench.assessments import fixes
 from bench.snippets import stores, unloaded
 from engine import kinds
 from engine.assessment import rules
-from engine.assessment.advice.libraries import advice, libraries
+from engine.assessment.advice.libraries import advise_on_library, libraries
 
 RECORDED = yaml.safe_load(Path(__file__).with_name("library_evidence.yaml").read_text())
 LOGGED = yaml.safe_load(Path(__file__).with_name("driver_evidence.yaml").read_text())
@@ -57,19 +57,21 @@ def java(caller: str) -> str:
 def test_the_library_is_the_one_that_the_application_calls(
     dependency: str, texts: list[str], library: str | None
 ) -> None:
-    found = advice("no-timeout", dependency, texts)
+    found = advise_on_library("no-timeout", dependency, texts)
     assert (found and found.library) == library
 
 
 def test_the_fix_depends_on_the_database_and_on_where_the_call_waited() -> None:
     texts = ["django.db.utils.OperationalError"]
-    assert "read_timeout" in advice("no-timeout", "mysql", texts, connecting=True).words
-    assert "query_timeout" in advice("no-timeout", "postgres", texts).words
-    assert "query_timeout" not in advice("no-timeout", "postgres", texts, connecting=True).words
+    assert "read_timeout" in advise_on_library("no-timeout", "mysql", texts, connecting=True).words
+    assert "query_timeout" in advise_on_library("no-timeout", "postgres", texts).words
+    assert "query_timeout" not in advise_on_library("no-timeout", "postgres", texts, connecting=True).words
 
 
 def test_a_library_without_a_fix_does_not_get_that_of_the_layer_below() -> None:
-    assert not advice("retry-storm", "redis", [stack(OWN, "celery/app/amqp.py", "redis/client.py")])
+    assert not advise_on_library(
+        "retry-storm", "redis", [stack(OWN, "celery/app/amqp.py", "redis/client.py")]
+    )
 
 
 def test_the_data_has_only_known_kinds_and_each_fix_has_code() -> None:
@@ -88,7 +90,7 @@ def test_the_data_has_only_known_kinds_and_each_fix_has_code() -> None:
 def test_real_evidence_names_its_library_and_only_for_its_kind_of_dependency(program: str) -> None:
     (case,) = (case for case in fixes.cases() if case.program == program)
     for dependency in ("http", "postgres", "redis"):
-        found = advice(case.kinds[0], dependency, [RECORDED[program]])
+        found = advise_on_library(case.kinds[0], dependency, [RECORDED[program]])
         assert (found and found.library) == (case.library if dependency == case.dependency else None)
 
 
@@ -116,7 +118,7 @@ def test_real_evidence_names_its_library_and_only_for_its_kind_of_dependency(pro
     ],
 )
 def test_the_fix_fits_the_driver_in_the_log(logged: str, finding: str, dependency: str, code: str) -> None:
-    assert code in advice(finding, dependency, [LOGGED[logged]]).words
+    assert code in advise_on_library(finding, dependency, [LOGGED[logged]]).words
 
 
 @pytest.mark.parametrize(
@@ -137,17 +139,17 @@ def test_the_fix_fits_the_driver_in_the_log(logged: str, finding: str, dependenc
 def test_the_fix_stays_general_if_the_driver_is_unknown_or_in_doubt(
     dependency: str, texts: list[str]
 ) -> None:
-    assert advice("no-timeout", dependency, texts) is None
+    assert advise_on_library("no-timeout", dependency, texts) is None
 
 
 def test_errors_under_other_faults_show_the_driver_of_a_call_that_hangs() -> None:
     texts = [stack(OWN, "sqlalchemy/engine/default.py"), LOGGED["postgresql+psycopg2"]]
-    assert "connect_timeout" in advice("no-timeout", "postgres", texts).words
+    assert "connect_timeout" in advise_on_library("no-timeout", "postgres", texts).words
 
 
 def test_one_sign_of_knex_counts_for_the_errors_of_its_driver() -> None:
     texts = [RECORDED["with_pg.js"], "Connection Error: Connection ended unexpectedly"]
-    found = advice("no-timeout", "postgres", texts)
+    found = advise_on_library("no-timeout", "postgres", texts)
     assert (found.library, "query_timeout" in found.words) == ("knex", True)
 
 
@@ -155,21 +157,26 @@ def test_go_gets_the_parameters_of_its_driver_only() -> None:
     logged = (
         "[mysql] 2026/12/29 22:38:26 packets.go:60 read tcp 127.0.0.1:60822->127.0.0.1:41525: i/o timeout"
     )
-    assert "readTimeout" in advice("no-timeout", "mysql", [logged]).words
-    assert "readTimeout" not in advice("no-timeout", "mysql", ["driver: bad connection"]).words
+    assert "readTimeout" in advise_on_library("no-timeout", "mysql", [logged]).words
+    assert "readTimeout" not in advise_on_library("no-timeout", "mysql", ["driver: bad connection"]).words
 
 
 def test_the_processes_of_a_service_count_more_than_what_it_forwards_or_logs() -> None:
-    assert advice("no-timeout", "http", ["User-Agent: node"], programs=["caddy"]).library == "Caddy"
-    assert not advice("no-timeout", "http", [LOGGED["nginx"]], programs=["nginx", "php-fpm"])
-    assert not advice("no-timeout", "postgres", [], programs=["nginx"])
+    assert (
+        advise_on_library("no-timeout", "http", ["User-Agent: node"], programs=["caddy"]).library == "Caddy"
+    )
+    assert not advise_on_library("no-timeout", "http", [LOGGED["nginx"]], programs=["nginx", "php-fpm"])
+    assert not advise_on_library("no-timeout", "postgres", [], programs=["nginx"])
 
 
 def test_the_fixes_of_hikari_name_the_settings_that_they_depend_on() -> None:
     plain, boot = ["HikariPool-1"], ["HikariPool-1", "org.springframework.boot"]
-    assert "setValidationTimeout(500)" in advice("hard-dependency", "postgres", plain).words
-    assert "validation-timeout=500" in advice("hard-dependency", "postgres", boot).words
-    assert "database-platform=org.hibernate.dialect.MariaDB" in advice("start-order", "mariadb", boot).words
+    assert "setValidationTimeout(500)" in advise_on_library("hard-dependency", "postgres", plain).words
+    assert "validation-timeout=500" in advise_on_library("hard-dependency", "postgres", boot).words
+    assert (
+        "database-platform=org.hibernate.dialect.MariaDB"
+        in advise_on_library("start-order", "mariadb", boot).words
+    )
 
 
 def test_no_fix_asks_to_catch_an_error_that_the_code_beside_it_may_already_catch() -> None:
@@ -177,7 +184,7 @@ def test_no_fix_asks_to_catch_an_error_that_the_code_beside_it_may_already_catch
     assert [fix for fix in fixes if "catch" in fix.lower()] == []
     assert (
         "raises `httpx.HTTPError`, answer without"
-        in advice("hard-dependency", "http", [LOGGED["httpx"]]).words
+        in advise_on_library("hard-dependency", "http", [LOGGED["httpx"]]).words
     )
 
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from engine.assessment import quotes as _quotes
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.result import Finding
 from tests.engine.assessment.findings.test_causes import (
     FLASK,
@@ -32,7 +32,7 @@ SOCKETSERVER = '"/usr/lib/python3.11/socketserver.py", line 834, in write'
 def finding(key: str, logs: list[Row], taken: Taken = FAILS) -> Finding:
     runs = [tried(PLAN, key, {key: taken}, number) for number in "12"]
     runs = [changed(run, measurements=run.result.measurements | {"logs": logs}) for run in runs]
-    return report(PLAN, runs).defects[0]
+    return build_report(PLAN, runs).defects[0]
 
 
 def quotes(found: Finding) -> list[str]:
@@ -189,7 +189,7 @@ def test_a_shutdown_is_explained_by_the_old_process_and_not_by_the_new_one() -> 
     logs = [*logged(closed), *often(IN_REDIS, at=8.0, last_at=8.5)]
     runs = [tried(plan, "api", {"api": taken}, number) for number in "12"]
     runs = [changed(run, measurements=run.result.measurements | {"logs": logs}) for run in runs]
-    assert quotes(report(plan, runs).defects[0]) == [f"api logged “{closed}”.", closed]
+    assert quotes(build_report(plan, runs).defects[0]) == [f"api logged “{closed}”.", closed]
 
 
 def test_a_crash_without_own_frames_lies_in_the_package_that_the_command_starts():
@@ -210,7 +210,7 @@ def test_the_most_frequent_message_is_quoted_although_it_names_several_paths():
     for path in ("cart", "health"):
         logs += logged(line.format(frequent, path), count=68)
     assert finding(ADVICE, logs).cause == f"api logged “{frequent}” 136 times."
-    assert _quotes.of_run(tried(PLAN, ADVICE, {}, "1").result, logs, PLAN, ()).quote == frequent
+    assert _quotes.best_quote_of_run(tried(PLAN, ADVICE, {}, "1").result, logs, PLAN, ()).quote == frequent
 
 
 def test_a_service_that_logged_other_tracebacks_is_not_said_to_have_logged_none():

@@ -6,7 +6,7 @@ import pytest
 
 from engine.assessment import plan_parts as asks
 from engine.assessment.plan_parts import Plan, Try
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.result import Report
 from engine.assessment.signs import reading
 from engine.judge.result import Gap, Outage
@@ -39,7 +39,7 @@ def gaps(found: Report) -> list[str]:
 
 
 def test_the_sound_shop_has_only_its_single_point() -> None:
-    found = report(*assessed({}))
+    found = build_report(*assessed({}))
     assert [f.text for f in found.findings] == [
         "Killing the only node of db stopped all journeys for 9.40 s."
     ]
@@ -119,7 +119,7 @@ def test_the_weak_shop_has_one_finding_for_each_cause_and_the_most_harmful_first
     ],
 )
 def test_one_cause_gives_one_finding(changes: Changes, key: str, sentence: str) -> None:
-    found = report(*assessed(changes))
+    found = build_report(*assessed(changes))
     assert keys(found) == [key]
     assert next(f.text for f in found.findings if f.key == key).startswith(sentence)
 
@@ -142,7 +142,7 @@ def test_one_cause_gives_one_finding(changes: Changes, key: str, sentence: str) 
     ],
 )
 def test_what_only_looks_like_a_weakness_is_no_finding(changes: Changes) -> None:
-    found = report(*assessed(changes))
+    found = build_report(*assessed(changes))
     assert (keys(found), found.unconfirmed, gaps(found)) == ([], (), [])
 
 
@@ -163,7 +163,7 @@ def test_what_only_looks_like_a_weakness_is_no_finding(changes: Changes) -> None
     ],
 )
 def test_what_could_not_be_measured_is_not_tested(changes: Changes, reason: str) -> None:
-    found = report(*assessed(changes))
+    found = build_report(*assessed(changes))
     (gap,) = gaps(found)
     assert keys(found) == []
     assert gap.startswith(reason)
@@ -172,7 +172,7 @@ def test_what_could_not_be_measured_is_not_tested(changes: Changes, reason: str)
 def test_without_journeys_no_wait_of_users_is_claimed() -> None:
     plan, tries = assessed({"api -> db#hanging": Taken(33, waiting=32.8)})
     checked = [replace(each, result=replace(each.result, journeys=())) for each in tries]
-    reasons = gaps(report(replace(plan, journeys=()), checked))
+    reasons = gaps(build_report(replace(plan, journeys=()), checked))
     assert "Timeout: calls to db stayed open. Add a journey that shows whether users wait for them" in str(
         reasons
     )
@@ -186,14 +186,14 @@ def test_a_run_proves_nothing_if_it_ended_early_stalled_or_began_broken() -> Non
     plan = shop_plan()
     whole = lost(plan).result
     broken = tuple(replace(probe, outages=(Outage(0.5, 4.0, 3.5, 0.2),)) for probe in whole.probes)
-    assert [finding.kind for finding in reading.signs(plan, lost(plan))] == ["lost-effect"]
+    assert [finding.kind for finding in reading.findings_of_try(plan, lost(plan))] == ["lost-effect"]
     for spoiled in (
         replace(whole, ending="aborted"),
         replace(whole, unmeasured=(Gap(3.0, 8.0),)),
         replace(whole, probes=broken),
         replace(whole, faults=(replace(whole.faults[0], effect=""),)),
     ):
-        found = report(plan, [Try("worker", "1", spoiled)])
+        found = build_report(plan, [Try("worker", "1", spoiled)])
         assert (found.findings, found.verdict) == ((), "unknown")
         assert ("worker", asks.NODE_KILLED) in [(gap.service, gap.question) for gap in found.not_tested]
 
@@ -203,7 +203,9 @@ def test_a_clean_repeat_does_not_pass_after_a_stalled_run_has_lost_data() -> Non
     clean = tried(plan, "worker", {}, "2")
 
     def after_stalled(first: Try):
-        return report(plan, [Try("worker", "1", replace(first.result, unmeasured=(Gap(3.0, 8.0),))), clean])
+        return build_report(
+            plan, [Try("worker", "1", replace(first.result, unmeasured=(Gap(3.0, 8.0),))), clean]
+        )
 
     assert after_stalled(clean).verdict == "held"
     doubtful = after_stalled(lost(plan))
@@ -214,7 +216,7 @@ def test_a_clean_repeat_does_not_pass_after_a_stalled_run_has_lost_data() -> Non
 def test_a_fault_after_one_without_a_recovery_is_not_blamed() -> None:
     plan, both = shop_plan(), Taken(failing=BOTH, stuck=BOTH)
     part = plan.step("api -> cache#hanging,down")
-    found = reading.signs(plan, Try(part.key, "1", result(part, [both, both])))
+    found = reading.findings_of_try(plan, Try(part.key, "1", result(part, [both, both])))
     assert {finding.question for finding in found} == {asks.HANGING}
 
 
@@ -225,7 +227,7 @@ def test_an_application_that_recovers_when_the_load_stops_does_reconnect() -> No
 
     def kinds_after(*, works: bool) -> list[str]:
         checked = Try(check.key, "2", replace(result(check, []), started=works))
-        found = report(plan, [clogged, checked, replace(clogged, run="3"), checked])
+        found = build_report(plan, [clogged, checked, replace(clogged, run="3"), checked])
         return [finding.kind for finding in found.findings]
 
     assert (kinds_after(works=True), kinds_after(works=False)) == (["metastable"], ["no-reconnect"])
@@ -245,35 +247,39 @@ def test_an_application_that_recovers_when_the_load_stops_does_reconnect() -> No
 def test_two_runs_decide_on_a_surprise(shown: str, *, doubted: bool, found: bool, passed: bool) -> None:
     plan, key = shop_plan(), "api -> cache#down"
     tries = [tried(plan, key, {key: STORM} if sign == "x" else {}, str(i)) for i, sign in enumerate(shown)]
-    (finding,) = reading.signs(plan, tries[0])
-    assert reading.doubted(plan, tries) == [key] * doubted
-    assert bool(report(plan, tries).findings) is found
-    assert reading.passed(finding, plan, tries) is passed
+    (finding,) = reading.findings_of_try(plan, tries[0])
+    assert reading.steps_to_confirm(plan, tries) == [key] * doubted
+    assert bool(build_report(plan, tries).findings) is found
+    assert reading.is_finding_fixed(finding, plan, tries) is passed
 
 
 def test_a_finding_does_not_pass_by_a_run_that_could_not_show_it() -> None:
     plan = shop_plan()
-    (finding,) = reading.signs(plan, tried(plan, HANG, {HANG: Taken(33, BROWSE, waiting=32.8)}, "1"))
-    assert reading.passed(finding, plan, [tried(plan, HANG, {}, "2")])
-    assert not reading.passed(finding, plan, [tried(plan, HANG, {HANG: Taken(9, waiting=8.8)}, "2")])
-    assert not reading.passed(finding, plan, [tried(plan, "api -> cache", {}, "2")])
+    (finding,) = reading.findings_of_try(
+        plan, tried(plan, HANG, {HANG: Taken(33, BROWSE, waiting=32.8)}, "1")
+    )
+    assert reading.is_finding_fixed(finding, plan, [tried(plan, HANG, {}, "2")])
+    assert not reading.is_finding_fixed(
+        finding, plan, [tried(plan, HANG, {HANG: Taken(9, waiting=8.8)}, "2")]
+    )
+    assert not reading.is_finding_fixed(finding, plan, [tried(plan, "api -> cache", {}, "2")])
 
 
 def test_a_duplicate_passes_only_where_its_effect_was_counted_in_enough_passes() -> None:
     plan, key = shop_plan(), "api -> payments#lost-response"
-    (finding,) = reading.signs(plan, tried(plan, key, {key: Taken(duplicated={"charged": 3})}, "1"))
+    (finding,) = reading.findings_of_try(plan, tried(plan, key, {key: Taken(duplicated={"charged": 3})}, "1"))
     again = tried(plan, key, {}, "2")
     browse, order = again.result.journeys
     stored, charged, _ = order.effects
 
     def passes_with(*effects: EffectResult) -> bool:
         changed = replace(again.result, journeys=(browse, replace(order, effects=effects)))
-        return reading.passed(finding, plan, [replace(again, result=changed)])
+        return reading.is_finding_fixed(finding, plan, [replace(again, result=changed)])
 
     assert passes_with(charged)
     assert not passes_with(stored)
     assert not passes_with(stored, replace(charged, times="at-least-once", duplicated=None))
-    assert not reading.passed(finding, plan, [tried(plan, key, {key: Taken(1)}, "2")])
+    assert not reading.is_finding_fixed(finding, plan, [tried(plan, key, {key: Taken(1)}, "2")])
 
 
 @pytest.mark.parametrize(("limit", "lasted", "passed"), [(2, 2, False), (8, 3, True), (12, 12, True)])
@@ -284,8 +290,10 @@ def test_a_fault_that_a_guard_rail_cuts_off_closes_nothing(limit: int, lasted: i
         return replace(shop_plan(), steps=(replace(hang, document={"faults": faults}),))
 
     whole, cut = plan_with(33), plan_with(limit)
-    (finding,) = reading.signs(whole, tried(whole, HANG, {HANG: Taken(12, BROWSE, timeout=10.0)}, "1"))
-    assert reading.passed(finding, cut, [tried(cut, HANG, {HANG: Taken(lasted)}, "2")]) is passed
+    (finding,) = reading.findings_of_try(
+        whole, tried(whole, HANG, {HANG: Taken(12, BROWSE, timeout=10.0)}, "1")
+    )
+    assert reading.is_finding_fixed(finding, cut, [tried(cut, HANG, {HANG: Taken(lasted)}, "2")]) is passed
 
 
 def test_a_fault_behind_an_optional_call_is_blamed_on_that_call() -> None:
@@ -296,7 +304,7 @@ def test_a_fault_behind_an_optional_call_is_blamed_on_that_call() -> None:
     services.append(replace(services[3], name="models"))
     kill = step("models", "models", [asks.NODE_KILLED])
     plan = replace(plan, services=tuple(services), steps=(kill,))
-    (finding,) = reading.signs(plan, Try(kill.key, "1", result(kill, [Taken(failing=BROWSE)])))
+    (finding,) = reading.findings_of_try(plan, Try(kill.key, "1", result(kill, [Taken(failing=BROWSE)])))
     assert (finding.key, finding.step) == ("hard-dependency:api:recommendations", "models")
 
 
@@ -306,14 +314,14 @@ def test_without_a_view_of_the_calls_only_a_pass_that_waited_throughout_shows_no
 
     def signs(longest: float) -> list[str]:
         hung = result(pause, [Taken(33, BOTH, waiting=longest)])
-        return [finding.key for finding in reading.signs(plan, Try(pause.key, "1", hung))]
+        return [finding.key for finding in reading.findings_of_try(plan, Try(pause.key, "1", hung))]
 
     assert (signs(32.8), signs(30.5)) == (["no-timeout:api:db"], [])
 
 
 def test_without_journeys_the_health_check_stands_in() -> None:
     plan, tries = assessed({})
-    found = report(
+    found = build_report(
         replace(plan, journeys=()), [replace(t, result=replace(t.result, journeys=())) for t in tries]
     )
     assert [f.text for f in found.findings] == [
@@ -326,7 +334,7 @@ def test_without_journeys_the_health_check_stands_in() -> None:
 
 
 def test_the_matrix_has_the_worst_impact_and_the_figures_of_each_call() -> None:
-    found = report(
+    found = build_report(
         *assessed({"api -> recommendations#down": STORM, "api -> cache#down": Taken(failing=ORDER)})
     )
     assert {
@@ -355,7 +363,7 @@ def test_the_matrix_has_the_worst_impact_and_the_figures_of_each_call() -> None:
 
 
 def test_a_journey_is_not_slower_by_calls_that_it_does_not_make() -> None:
-    found = report(
+    found = build_report(
         *assessed({"worker -> db#slow": Taken(slower=BOTH), "api -> payments#slow": Taken(slower=BOTH)})
     )
     slower = {(c.journey, c.dependency) for c in found.matrix for a in c.answers if a.impact == "slower"}
@@ -367,7 +375,7 @@ def test_a_journey_is_not_slower_by_calls_that_it_does_not_make() -> None:
 
 def test_an_unfinished_assessment_calls_nothing_fine() -> None:
     plan = shop_plan()
-    found = report(plan, [tried(plan, "api -> cache#slow", {}, "1")])
+    found = build_report(plan, [tried(plan, "api -> cache#slow", {}, "1")])
     assert (found.verdict, found.complete) == ("unknown", False)
     assert {cell.impact for cell in found.matrix} == {"untested"}
     assert {arrow.measured for arrow in found.arrows} == {""}
@@ -379,6 +387,6 @@ def test_an_effect_that_could_not_be_read_leaves_the_assessment_incomplete() -> 
         replace(journey, effects=tuple(replace(e, verdict=Verdict.UNKNOWN) for e in journey.effects))
         for journey in first.result.journeys
     )
-    found = report(plan, [replace(first, result=replace(first.result, journeys=journeys)), *others])
+    found = build_report(plan, [replace(first, result=replace(first.result, journeys=journeys)), *others])
     assert not found.complete
     assert any("could not read all the data" in reason for reason in gaps(found))

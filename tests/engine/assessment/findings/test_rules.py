@@ -14,10 +14,10 @@ from engine.assessment import questions, rules
 from engine.assessment.diagnosis import rule_checks
 from engine.assessment.plan_parts import CHECK, Try
 from engine.assessment.reports import baseline, formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.result import Report
 from engine.assessment.signs import reading
-from engine.assessment.signs.observations import observations
+from engine.assessment.signs.observations import list_observations
 from engine.formats.text import join
 from engine.records.verdict import Verdict
 from tests.support.harness.plugins import package
@@ -115,7 +115,7 @@ CASES = {
 
 
 def outcomes(kind, plan, run):
-    history = observations(plan, [run, Try(CHECK, "2", result(plan.step(CHECK), []))])
+    history = list_observations(plan, [run, Try(CHECK, "2", result(plan.step(CHECK), []))])
     checked = rule_checks.check(history[0], history, kind)
     return [name for name in ("signs", "cleared", "gaps") if getattr(checked, name)]
 
@@ -188,14 +188,14 @@ def test_a_wait_that_outlasts_the_failed_request_is_a_risk(key, took, timeout, c
     plan = replace(shop_plan(), steps=(step(*key.split(" -> "), ["hanging"]),))
     run = tried(plan, key, {key: Taken(failing=["order"], timeout=timeout, calls=calls)}, "1")
     journeys = (replace(j, faults=(replace(j.faults[0], longest=took),)) for j in run.result.journeys)
-    found = report(plan, [replace(run, result=replace(run.result, journeys=tuple(journeys)))]).findings
+    found = build_report(plan, [replace(run, result=replace(run.result, journeys=tuple(journeys)))]).findings
     shown = [(each.is_risk, each.text.endswith(expected)) for each in found if each.kind == "nested-timeouts"]
     assert shown == [(True, True)] * bool(expected)
 
 
 @pytest.mark.parametrize("kind", rules.REGISTRY.built_in())
 def test_a_rule_says_what_it_finds_and_what_fixes_that(kind):
-    rule = rules.named(kind)
+    rule = rules.get_rule(kind)
     lacks = [f"the attribute `{name}`" for name in ("title", "harm", "fix") if not hasattr(rule, name)]
     lacks += [f"the method `{name}`" for name in rule.__abstractmethods__]
     lacks += [
@@ -251,7 +251,7 @@ from tests.support.records.assessed import Taken, assessed, shop_plan
 assert main(["list", "plugins"]) == 0
 plan = replace(shop_plan(), steps=planned(Options(only=("api -> db#flapping",))).steps)
 assert plan.steps[0].questions == {"f0": "flapping", "f1": "flapping"}
-print(formats.as_json(reporting.report(*assessed({"api -> db#flapping": Taken(slower=["browse"])}, plan))))
+print(formats.as_json(reporting.build_report(*assessed({"api -> db#flapping": Taken(slower=["browse"])}, plan))))
 """
 
 
@@ -274,20 +274,22 @@ def test_the_rule_of_the_manual_and_a_question_of_another_package_give_a_finding
 
 def test_an_unknown_question_and_an_unknown_kind_are_kept_and_shown():
     plan = replace(shop_plan(), steps=(step("api", "cache", ["down", "eclipse"]),))
-    found = report(*assessed({"api -> cache#eclipse": Taken(failing=BOTH)}, plan))
+    found = build_report(*assessed({"api -> cache#eclipse": Taken(failing=BOTH)}, plan))
     assert [answer.question for answer in found.matrix[0].answers] == ["down", "eclipse"]
     old = {"kind": "sunburn", "service": "api", "dependency": "cache", "step": "api -> cache#down"}
-    compared = baseline.compared(found, baseline.parse(json.dumps({"findings": [old]}).encode()))
+    compared = baseline.compare_with_baseline(
+        found, baseline.parse_baseline(json.dumps({"findings": [old]}).encode())
+    )
     assert not compared.fixed
     assert "The baseline has sunburn" in formats.text(compared)
 
 
 @pytest.mark.slow
 def test_deleting_an_effect_does_not_fix_its_finding():
-    old, (plan, tries) = baseline.parse(formats.as_json(example_report()).encode()), assessed({})
+    old, (plan, tries) = baseline.parse_baseline(formats.as_json(example_report()).encode()), assessed({})
     charge, others = old.findings[0], [with_effects(run, name="other") for run in tries]
-    assert charge in baseline.compared(report(plan, tries), old).fixed
-    compared = baseline.compared(report(plan, others), old)
+    assert charge in baseline.compare_with_baseline(build_report(plan, tries), old).fixed
+    compared = baseline.compare_with_baseline(build_report(plan, others), old)
     assert charge not in compared.fixed
-    assert not reading.passed(charge, plan, others)
+    assert not reading.is_finding_fixed(charge, plan, others)
     assert "The baseline has duplicate-effect, and no run could rule it out" in formats.text(compared)

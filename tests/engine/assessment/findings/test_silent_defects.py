@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from engine.assessment.reports import formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.judge.result_parts.journey_result import FailedRequest
 from tests.engine.assessment.test_incidents import DOWN, PLAN, defects, twice
 from tests.support.records.assessed import BOTH, Taken, tried
@@ -25,7 +25,7 @@ def answering(run, key, text, at=12.0):
 def test_charges_without_orders_are_one_finding_under_all_faults():
     assert [
         (f.key, f.text)
-        for f in report(PLAN, twice({DOWN: Taken(partial=9), "api": Taken(partial=1)})).defects
+        for f in build_report(PLAN, twice({DOWN: Taken(partial=9), "api": Taken(partial=1)})).defects
     ] == [("partial-effect:api", "9 failed orders were charged, but not stored, while db was down.")]
 
 
@@ -34,13 +34,13 @@ def test_a_store_that_loses_orders_explains_the_charges_without_one():
 
 
 def test_an_empty_list_is_a_wrong_answer_with_an_example_and_fails_in_the_matrix():
-    found = report(PLAN, [answering(run, "changed_answer", "[]") for run in twice({DOWN: EMPTY})])
+    found = build_report(PLAN, [answering(run, "changed_answer", "[]") for run in twice({DOWN: EMPTY})])
     (finding,), (cell,) = found.defects, (cell for cell in found.matrix if cell.impact == "failed")
     assert (
         finding.text == "30 of 30 successful answers to journey browse had an empty list while db was down."
     )
     assert [(each.type, each.text) for each in finding.evidence] == [("response", "[]")]
-    assert (cell.journey, formats.figures(cell)[0]) == ("browse", "30 wrong answers")
+    assert (cell.journey, formats.cell_figures(cell)[0]) == ("browse", "30 wrong answers")
 
 
 @pytest.mark.parametrize("step", ["api -> recommendations#down", "db", "worker -> db#down", ERRORS])
@@ -50,12 +50,12 @@ def test_a_fallback_a_restarted_store_and_calls_of_others_give_no_wrong_answer(s
 
 def test_a_fallback_behind_an_optional_dependency_is_sound():
     plan = replace(PLAN, services=(replace(PLAN.services[0], optional=("api",)), *PLAN.services[1:]))
-    assert not report(plan, twice({DOWN: EMPTY})).defects
+    assert not build_report(plan, twice({DOWN: EMPTY})).defects
 
 
 def test_an_answer_that_is_empty_before_the_faults_of_another_run_is_sound():
     other = with_journeys(tried(PLAN, ERRORS, {}, "0"), lambda j: replace(j, varying_answers={"list": [0]}))
-    assert not report(PLAN, [other, *twice({DOWN: EMPTY})]).defects
+    assert not build_report(PLAN, [other, *twice({DOWN: EMPTY})]).defects
 
 
 def grown(before, by, state="open", **more):
@@ -90,13 +90,13 @@ def grown(before, by, state="open", **more):
 )
 def test_a_service_that_stays_broken_leaks_if_its_pool_is_taken(step, connections, error, kind, words):
     run = tried(PLAN, step, {step: Taken(failing=BOTH, stuck=BOTH, connections=connections)}, "1")
-    (finding,) = report(PLAN, [answering(run, "first_failure_after", error)]).defects
+    (finding,) = build_report(PLAN, [answering(run, "first_failure_after", error)]).defects
     assert (finding.kind, finding.service, words in finding.text) == (kind, "api", True)
 
 
 def test_a_breaker_that_stays_open_beside_a_grown_pool_is_no_leak():
     run = tried(PLAN, ERRORS, {ERRORS: Taken(failing=BOTH, stuck=BOTH, connections=grown(1, 9))}, "1")
-    (finding,) = report(PLAN, [answering(run, "first_failure_after", "circuit open", at=9.3)]).defects
+    (finding,) = build_report(PLAN, [answering(run, "first_failure_after", "circuit open", at=9.3)]).defects
     assert finding.kind == "no-reconnect"
 
 
@@ -105,7 +105,7 @@ def leaks(step, *rows, timeout=None):
         tried(PLAN, step, {step: Taken(connections=row, timeout=timeout)}, str(i))
         for i, row in enumerate(rows)
     ]
-    found = report(PLAN, runs)
+    found = build_report(PLAN, runs)
     return [finding.key for finding in (*found.defects, *found.unconfirmed)]
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from engine.assessment import plan_parts as asks
 from engine.assessment.plan_parts import Plan, Try
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.signs import reading, tipping
 from engine.experiment import Experiment
 from tests.support.records.assessed import JOURNEYS, Taken, result, shop_plan, step, tried
@@ -16,13 +16,13 @@ NEVER = 99.0
 
 def tipping_plan(*calls: tuple[str, str]) -> Plan:
     steps = [step(*call, [asks.HANGING]) for call in calls]
-    return replace(shop_plan(), steps=(*steps, *tipping.steps(steps, JOURNEYS)), not_tested=())
+    return replace(shop_plan(), steps=(*steps, *tipping.plan_load_steps(steps, JOURNEYS)), not_tested=())
 
 
 def searched(plan: Plan, tips_at: float, queues_at: float = NEVER) -> list[Try]:
     """Loads are factors. From `queues_at` on, passes are slow before the stall, and fail until the load drops."""
     tries = [tried(plan, s.key, {}, s.key) for s in plan.steps if asks.HANGING in s.questions.values()]
-    while upcoming := next(map(plan.step, reading.doubted(plan, tries)), None) or tipping.next_step(
+    while upcoming := next(map(plan.step, reading.steps_to_confirm(plan, tries)), None) or tipping.next_step(
         plan, tries
     ):
         factor = upcoming.document["surge"]["factor"]
@@ -51,7 +51,7 @@ def test_the_load_doubles_and_then_the_gap_is_halved(
 ) -> None:
     plan = tipping_plan(("api", "db"), ("api", "payments"))
     tries = searched(plan, tips_at)
-    found = report(plan, tries)
+    found = build_report(plan, tries)
     (finding,) = found.findings
     assert loads(tries) == expected
     assert (finding.key, finding.dependency, found.complete, found.not_tested) == (
@@ -78,7 +78,7 @@ def test_an_application_that_heals_or_is_only_overloaded_has_no_tipping_point(
 ) -> None:
     plan = tipping_plan(("api", "db"), ("worker", "db"))
     tries = searched(plan, NEVER, queues_at)
-    found = report(plan, tries)
+    found = build_report(plan, tries)
     assert (loads(tries), found.findings, found.verdict) == (expected, (), "held")
     assert [gap.reason for gap in found.not_tested] == [reason, "No journey waits for db"]
 

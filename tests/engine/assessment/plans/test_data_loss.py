@@ -88,7 +88,11 @@ def all_steps(plan: Plan) -> list[Step]:
 def test_the_table_has_every_question_that_can_end_or_replace_a_node_of_a_cluster():
     harmful = Trait.ENDS_NODE | Trait.HITS_LEADER | Trait.ISOLATES | Trait.HANDS_OVER | Trait.SPARES_LEADER
     # test_followers.py checks the questions that only some clusters get.
-    usual = {name: q for name, q in questions.in_order().items() if not isinstance(q, FurtherFollowerCrash)}
+    usual = {
+        name: q
+        for name, q in questions.questions_in_order().items()
+        if not isinstance(q, FurtherFollowerCrash)
+    }
     del usual["leader-deleted"]  # test_store_in_pods.py checks it
     del usual["host-down"]  # it needs a coordinator
     del usual["group-coordinator-killed"]  # it needs Kafka

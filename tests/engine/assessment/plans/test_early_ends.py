@@ -7,7 +7,7 @@ import pytest
 from engine.assessment import Options, Try
 from engine.assessment.plan_parts import CHECK
 from engine.assessment.progress import course
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.experiment import Experiment
 from engine.judge.result import Result
 from engine.judge.result_parts.journey_result import PASSES, OwnLoad, Rejections
@@ -88,7 +88,7 @@ def test_a_run_whose_closed_loop_met_a_rate_limit_does_not_count_and_is_the_last
     tries = WELL, Try(step.key, "1", limited)
     again, experiment = next_run(plan, *tries)
     assert (again.key, experiment.pace.closed_loop, experiment.pace.max_rate) == (step.key, False, None)
-    assert "down" in [gap.question for gap in report(plan, tries).not_tested]
+    assert "down" in [gap.question for gap in build_report(plan, tries).not_tested]
 
 
 def test_a_repeat_gets_its_full_time():

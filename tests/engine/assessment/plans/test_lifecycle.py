@@ -8,8 +8,8 @@ import pytest
 from engine.assessment import Options
 from engine.assessment.plan_parts import CHECK, Try
 from engine.assessment.progress import course
-from engine.assessment.questions import Questions, Subject, named
-from engine.assessment.reports.reporting import report
+from engine.assessment.questions import Questions, Subject, get_question
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.signs import reading
 from engine.errors import Refused
 from engine.records.verdict import Judgement, Verdict
@@ -39,7 +39,7 @@ def runs(asked, taken):
 
 
 def findings(asked, taken):
-    return report(PLAN, runs(asked, taken)).findings
+    return build_report(PLAN, runs(asked, taken)).findings
 
 
 def test_an_exit_at_the_start_is_only_start_order_although_the_rollback_revives_the_node():
@@ -50,7 +50,7 @@ def test_an_exit_at_the_start_is_only_start_order_although_the_rollback_revives_
 
 
 def test_a_supervisor_that_brings_the_caller_back_is_sound_even_if_it_takes_long():
-    found = report(PLAN, runs(START, Taken(6, BOTH, until=30, calls=16, exits=[EXIT], restart=STARTED)))
+    found = build_report(PLAN, runs(START, Taken(6, BOTH, until=30, calls=16, exits=[EXIT], restart=STARTED)))
     assert not found.findings
     assert {cell.impact for cell in found.matrix} == {"untested"}
 
@@ -74,17 +74,19 @@ def test_a_deployment_without_an_open_request_closes_only_a_finding_about_jobs()
     (jobs,) = findings(DEPLOY, Taken(lost={"mailed": 2}, restart=DRAINED))
     (requests,) = findings(DEPLOY, Taken(failing=["order"], restart=DRAINED | {"cut_off": [0]}))
     idle = runs(DEPLOY, Taken(restart=DRAINED | {"finished": 0}))
-    assert reading.passed(jobs, PLAN, idle)
-    assert not reading.passed(requests, PLAN, idle)
-    assert reading.passed(requests, PLAN, runs(DEPLOY, Taken(restart=DRAINED)))
+    assert reading.is_finding_fixed(jobs, PLAN, idle)
+    assert not reading.is_finding_fixed(requests, PLAN, idle)
+    assert reading.is_finding_fixed(requests, PLAN, runs(DEPLOY, Taken(restart=DRAINED)))
 
 
 def test_a_finding_closes_after_its_step_has_gained_a_question():
-    (old,) = report(
+    (old,) = build_report(
         shop_plan(), [tried(shop_plan(), "worker", {"worker": Taken(lost={"mailed": 2})}, "1")]
     ).findings
     plan = replace(PLAN, steps=(step("worker", "worker", ["node-killed", "deploy"]),))
-    assert reading.passed(old, plan, [with_open_jobs(tried(plan, "worker", {}, run)) for run in "234"])
+    assert reading.is_finding_fixed(
+        old, plan, [with_open_jobs(tried(plan, "worker", {}, run)) for run in "234"]
+    )
 
 
 def test_guard_rails_against_restarts_leave_the_other_questions():
@@ -106,7 +108,7 @@ def test_guard_rails_against_restarts_leave_the_other_questions():
 def test_the_dependency_of_a_container_gets_the_fault_itself():
     node = replace(service("ads").nodes[0], control="docker", control_params={"container": "ads"})
     caller = replace(service("ads"), nodes=(node,))
-    ways = named("cold-start").scenarios(Subject(service("model"), Questions(5), True, caller=caller))
+    ways = get_question("cold-start").scenarios(Subject(service("model"), Questions(5), True, caller=caller))
     assert {outage.service for outage, _ in ways} == {"model"}
 
 
@@ -133,7 +135,7 @@ def test_containers_that_are_known_by_their_own_address_are_not_stopped_together
         if is_asked
         else pytest.raises(Refused, match="Can't block the calls from a new process")
     ):
-        assert named("cold-start").scenarios(subject)[-1][0].kind == "stop"
+        assert get_question("cold-start").scenarios(subject)[-1][0].kind == "stop"
 
 
 @pytest.mark.parametrize(("active", "kinds"), [(9, ["leak"]), (0, ["no-reconnect", "start-order"])])
@@ -146,4 +148,4 @@ def test_a_pool_that_leaks_in_any_outage_is_no_start_order(active, kinds):
         START.key: Taken(failing=BOTH, stuck=BOTH, restart=STARTED),
     }
     stuck = [answering(tried(plan, key, taken, key), "first_failure_after", error) for key in taken]
-    assert sorted(finding.kind for finding in report(plan, stuck).findings) == kinds
+    assert sorted(finding.kind for finding in build_report(plan, stuck).findings) == kinds

@@ -9,7 +9,7 @@ from engine.assessment import Options, Try
 from engine.assessment.plan_parts import CHECK, active_limit
 from engine.assessment.progress import course
 from engine.assessment.reports import formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.experiment import Experiment
 from engine.judge.result import Judgement, Result
 from engine.judge.result_parts.journey_result import CHECKS, LOGINS, PASSES, OwnLoad, Rejections
@@ -72,7 +72,7 @@ def test_what_a_rate_limit_has_spoiled_is_asked_again_below_it() -> None:
     assert again
     assert (again.key, again.document["pace"]) == (DOWN, {"max_rate": "1.2/s"})
 
-    done = report(PLAN, [*tries, tried(PLAN, DOWN, {}, "3")])
+    done = build_report(PLAN, [*tries, tried(PLAN, DOWN, {}, "3")])
     assert (done.complete, done.findings, done.unconfirmed) == (True, (), ())
     assert "failed" not in [cell.impact for cell in done.matrix]
     assert "Load lowered to 1.2/s" in formats.text(done)
@@ -81,7 +81,7 @@ def test_what_a_rate_limit_has_spoiled_is_asked_again_below_it() -> None:
 
 def test_load_that_is_shed_only_under_the_fault_stays_a_failure() -> None:
     tries = [rejected(), CLEAN_CONTROL, replace(rejected(), run="2")]
-    done = report(PLAN, tries)
+    done = build_report(PLAN, tries)
     assert ([finding.kind for finding in done.findings], done.pace) == (["hard-dependency"], "")
     assert course.next_action(PLAN, tries).kind == course.DONE
 
@@ -90,7 +90,7 @@ def test_rejected_logins_are_not_blamed_on_the_dependency() -> None:
     step = course.next_action(PLAN, [rejected(LOGINS)]).step
     assert step
     assert (step.key, step.document["pace"]) == (DOWN, {"few_logins": True})
-    done = report(PLAN, [rejected(LOGINS)] * 3)
+    done = build_report(PLAN, [rejected(LOGINS)] * 3)
     assert not done.findings
     assert any(gap.remedy.startswith("Raise the limit") for gap in done.not_tested)
 
@@ -117,10 +117,10 @@ LOCKED = OwnLoad(refused_login="POST /login: status 403: Too many logins today")
 def test_a_refused_login_is_quoted_and_no_fault_is_blamed() -> None:
     one = tried(PLAN, DOWN, {DOWN: Taken(failing=BOTH, stuck=BOTH, blind=True)}, "1")
     broken = replace(one.result, evidence=(Judgement("recovery", Verdict.VIOLATED, "Not recovered"),))
-    assert report(PLAN, [replace(one, result=broken)]).defects
+    assert build_report(PLAN, [replace(one, result=broken)]).defects
     tries = [replace(one, result=replace(broken, own_load=LOCKED)), refused(LOCKED)]
 
-    action, done = course.next_action(PLAN, tries), report(PLAN, tries)
+    action, done = course.next_action(PLAN, tries), build_report(PLAN, tries)
 
     assert (action.kind, done.findings, done.unconfirmed) == (course.DONE, (), ())
     assert action.text.startswith(f"The login is refused at {LOCKED.refused_login}.")
@@ -136,6 +136,6 @@ def test_a_login_that_is_refused_after_a_reset_gets_one_more_run() -> None:
 def test_failures_after_an_own_reset_point_to_stale_connections() -> None:
     one = tried(PLAN, DOWN, {}, "1")
     load = OwnLoad(reset=("cache",), failed_after_reset=12)
-    done = report(PLAN, [replace(one, result=replace(one.result, own_load=load))])
+    done = build_report(PLAN, [replace(one, result=replace(one.result, own_load=load))])
     (gap,) = (gap for gap in done.not_tested if gap.question == "idle-reset")
     assert (gap.reason.startswith("Stale connections are likely: 12 requests"), done.findings) == (True, ())

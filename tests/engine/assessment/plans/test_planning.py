@@ -158,7 +158,7 @@ def test_a_guard_rail_is_the_reason_where_it_forbids_the_only_way() -> None:
     ],
 )
 def test_only_selects_services_questions_and_steps(only: tuple[str, ...], keys: list[str] | None) -> None:
-    steps, _ = plan_choice.chosen(usual().steps, (), only)
+    steps, _ = plan_choice.choose_steps(usual().steps, (), only)
     mixed = ["(calls)", "mailer", "api -> db#slow,down", "mailer -> queue"]
     mixed += ["mailer -> queue (read-only)", "mailer -> queue (responses)"]
     assert [step.key for step in steps] == (keys or [*mixed, STARTS[2]])
@@ -167,12 +167,12 @@ def test_only_selects_services_questions_and_steps(only: tuple[str, ...], keys: 
 
 def test_a_list_with_commas_is_refused_with_the_right_form() -> None:
     with pytest.raises(BadInput, match="Repeat --only for each name"):
-        plan_choice.chosen(usual().steps, (), ["model,queue"])
+        plan_choice.choose_steps(usual().steps, (), ["model,queue"])
 
 
 def test_a_misspelled_choice_is_refused() -> None:
     with pytest.raises(BadInput, match="did you mean 'model'"):
-        plan_choice.chosen(usual().steps, (), ["modle"])
+        plan_choice.choose_steps(usual().steps, (), ["modle"])
 
 
 def test_a_cycle_in_the_map_and_a_journey_named_as_a_service_are_planned() -> None:

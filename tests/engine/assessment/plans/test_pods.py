@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from engine.assessment.reports import formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.signs import reading
 from tests.support.records.assessed import BOTH, Taken, shop_plan, step, tried
 
@@ -34,7 +34,7 @@ def runs(asked, taken, times=2):
 
 
 def findings(asked, taken, times=2):
-    return {found.kind: found for found in report(PLAN, runs(asked, taken, times)).findings}
+    return {found.kind: found for found in build_report(PLAN, runs(asked, taken, times)).findings}
 
 
 def test_a_hang_that_the_kubelet_ends_names_the_probe_and_the_missing_timeout():
@@ -48,8 +48,8 @@ def test_a_hang_that_the_kubelet_ends_names_the_probe_and_the_missing_timeout():
 
 
 def test_the_matrix_shows_no_timeout_for_calls_that_ended_with_their_container():
-    cells = (cell for cell in report(PLAN, runs(HANGING, RESTARTED)).matrix if cell.impact == "failed")
-    assert {formats.figures(cell)[0] for cell in cells} == {"waited 17.2 s, until api was restarted"}
+    cells = (cell for cell in build_report(PLAN, runs(HANGING, RESTARTED)).matrix if cell.impact == "failed")
+    assert {formats.cell_figures(cell)[0] for cell in cells} == {"waited 17.2 s, until api was restarted"}
 
 
 def test_an_impatient_probe_says_nothing_about_a_timeout():
@@ -74,11 +74,11 @@ def test_a_fault_that_a_restart_has_ended_finds_but_closes_nothing():
         faults = (replace(run.result.faults[0], untested="the restart ended it", ended_by_restart=True),)
         return [replace(run, result=replace(run.result, faults=faults))]
 
-    found = report(PLAN, cut(RESTARTED)).findings
+    found = build_report(PLAN, cut(RESTARTED)).findings
     assert {each.kind for each in found} == {"liveness-restart", "no-timeout"}
     sound = Taken(20, BOTH, timeout=1.0)
-    assert all(reading.passed(each, PLAN, runs(HANGING, sound)) for each in found)
-    assert not any(reading.passed(each, PLAN, cut(sound)) for each in found)
+    assert all(reading.is_finding_fixed(each, PLAN, runs(HANGING, sound)) for each in found)
+    assert not any(reading.is_finding_fixed(each, PLAN, cut(sound)) for each in found)
 
 
 def test_a_rollout_that_loses_requests_advises_draining_and_a_hook():
@@ -87,5 +87,7 @@ def test_a_rollout_that_loses_requests_advises_draining_and_a_hook():
     assert found.text == "4 requests failed during a rollout of api (1 cut off and 3 refused)."
     assert "preStop" in found.fix
     assert "finish its open requests" in found.fix
-    assert reading.passed(found, PLAN, runs(DEPLOY, Taken(restart=ROLLOUT)))
-    assert not reading.passed(found, PLAN, runs(DEPLOY, Taken(restart=ROLLOUT | {"lingered": [0.0, 0.0]})))
+    assert reading.is_finding_fixed(found, PLAN, runs(DEPLOY, Taken(restart=ROLLOUT)))
+    assert not reading.is_finding_fixed(
+        found, PLAN, runs(DEPLOY, Taken(restart=ROLLOUT | {"lingered": [0.0, 0.0]}))
+    )

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.rules import stale_primary
 from engine.judge.result_parts.journey_result import FailedRequest
 from tests.engine.assessment.findings.test_causes import logged, traceback
@@ -27,7 +27,7 @@ def outcome(caller, dependency, question, taken, figures=(), plan=None, change=l
     run = change(tried(plan, asked.key, {asked.only([question]).key: taken}, "1"))
     measurements = run.result.measurements | {"figures": [{"fault": "f0", **dict(figures)}]}
     runs = [replace(run, run=id, result=replace(run.result, measurements=measurements)) for id in "12"]
-    whole = report(plan, runs)
+    whole = build_report(plan, runs)
     found = [f"{each.kind} {each.class_} {each.service}" for each in whole.findings]
     return found, {each.kind: each.state for each in whole.kinds}
 
@@ -54,7 +54,7 @@ def test_a_fault_that_hit_no_write_does_not_say_that_the_caller_sends_none(exits
     asked = step("api", "db", ["read-only"])
     plan = replace(shop_plan(), steps=(asked,))
     taken = Taken(hit_nothing=True, exits=exits)
-    whole = report(plan, [tried(plan, asked.key, {asked.only(["read-only"]).key: taken}, "1")])
+    whole = build_report(plan, [tried(plan, asked.key, {asked.only(["read-only"]).key: taken}, "1")])
     assert [gap.reason.rstrip(".") for gap in whole.not_tested if gap.question == "read-only"] == [reason]
 
 
@@ -136,7 +136,7 @@ def test_a_supervised_service_that_hangs_in_its_shutdown_has_not_crashed():
     runs = [tried(plan, key, changes, key) for key in changes]
     for run in runs:
         run.result.measurements["events"].clear()
-    (found,) = report(plan, runs).defects
+    (found,) = build_report(plan, runs).defects
     assert found.text.startswith("The supervisor of api restarted it 2 times while db was down")
 
 

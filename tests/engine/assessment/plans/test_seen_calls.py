@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from engine.assessment import Options, Plan
-from engine.assessment.coverage.planned import left_out
+from engine.assessment.coverage.planned import left_out_rows
 from engine.assessment.paths import in_background
 from engine.assessment.plans import planning
 from engine.errors import Refused
@@ -50,8 +50,8 @@ def test_what_is_called_but_not_listed_is_named_and_gets_no_fault() -> None:
 
 def test_an_unlisted_call_alone_does_not_make_an_assessment_incomplete() -> None:
     plan = planning.plan(service("web", "http", 8080), [], rehearse=False, calls=[PAY])
-    assert not any(row.blocks_pass for row in left_out(plan))
-    assert any(row.blocks_pass for row in left_out(replace(plan, unlisted=())))
+    assert not any(row.blocks_pass for row in left_out_rows(plan))
+    assert any(row.blocks_pass for row in left_out_rows(replace(plan, unlisted=())))
 
 
 def test_a_dependency_behind_a_unix_socket_is_paused_and_stopped_and_the_plan_says_so() -> None:

@@ -69,14 +69,14 @@ def test_no_question_of_a_plugin_changes_the_files_of_the_application_or_a_durab
     step = replace(step, document={"faults": [{fault: {"nodes": "one"}}]})
     for target in (API, replace(store(kind="etcd"), name="api")):
         with evidence.known():
-            kept, (gap,) = data_loss.Guard("api", [target], is_allowed=False, live=True).applied([step])
+            kept, (gap,) = data_loss.Guard("api", [target], is_allowed=False, live=True).mark_or_drop([step])
         assert not kept
         assert "empty or damage" in gap.reason
 
 
 def test_the_plan_names_the_mark_only_where_it_helps():
     plan = planned(replace(API, depends_on=("memo", "orders")), service("memo", "tcp"), store(1, "postgres"))
-    groups = [group for group in wording.by_remedy(plan.not_tested) if group.action == data_loss.ALLOW]
+    groups = [group for group in wording.group_by_remedy(plan.not_tested) if group.action == data_loss.ALLOW]
     places = {"`stateless: true`" in group.remedy: {gap.unmarked for gap in group.rows} for group in groups}
     assert places[False] == {""}
     assert places[True] - {"api"} == {"memo"}

@@ -11,7 +11,7 @@ from engine.assessment.commands.new_findings import NewFindings
 from engine.assessment.plan_parts import HELD_CALLS, Known
 from engine.assessment.progress import course
 from engine.assessment.reports import baseline, formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.errors import BadInput
 from engine.judge.result_parts.call_result import CallsOfJourney, CallsUnderFault
 from engine.run.commands.assess_progress import print_start
@@ -58,7 +58,7 @@ def order_after(first, taken=None):
     tries = [first]
     while step := course.next_action(PLAN, tries).step:
         tries.append(tried(PLAN, step.key, taken or {}, str(len(tries) + 1)))
-    return [one.step for one in tries[1:]], report(PLAN, tries)
+    return [one.step for one in tries[1:]], build_report(PLAN, tries)
 
 
 def test_a_sound_application_gets_each_step_whole():
@@ -89,7 +89,7 @@ def test_after_a_missing_timeout_only_one_hang_of_the_caller_looks_for_a_cascade
 
 def test_a_call_that_no_pass_waited_for_is_no_finding_and_its_hang_comes_first():
     first = held_run(db=ENDLESS | {"waiting_journey": ""})
-    assert not report(PLAN, [first]).findings
+    assert not build_report(PLAN, [first]).findings
     keys, found = order_after(first, {"api -> db#hanging": Taken(33.0, BOTH, waiting=32.8)})
     assert (keys[0], keys[-1]) == ("api -> db#hanging", "api -> db#slow,down")
     assert [finding.key for finding in found.defects] == ["no-timeout:api:db"]
@@ -97,8 +97,8 @@ def test_a_call_that_no_pass_waited_for_is_no_finding_and_its_hang_comes_first()
 
 def test_a_crash_is_blamed_on_a_call_only_if_no_other_was_open():
     crash = [{"service": "api", "node": "n1", "at": 80.0, "back_at": None, "status": 1, "how": "exited"}]
-    assert [f.key for f in report(PLAN, [held_run(crash, db=DIED)]).findings] == ["crash:api:db"]
-    assert not report(PLAN, [held_run(crash, db=DIED, payments=DIED)]).findings
+    assert [f.key for f in build_report(PLAN, [held_run(crash, db=DIED)]).findings] == ["crash:api:db"]
+    assert not build_report(PLAN, [held_run(crash, db=DIED, payments=DIED)]).findings
 
 
 def test_a_stack_is_quoted_only_for_the_dependency_on_whose_socket_it_waited():
@@ -106,7 +106,8 @@ def test_a_stack_is_quoted_only_for_the_dependency_on_whose_socket_it_waited():
     row = {"service": "api", "node": "n1", "at": 9.0, "new": True, "count": 1, "total": 4, "text": text}
     stacks = [row | {"fault": fault, "peer": "127.0.0.1:8000"} for fault in ("f0", "f2")]
     found = {
-        f.dependency: f for f in report(PLAN, [held_run((), stacks, payments=ENDLESS, db=ENDLESS)]).findings
+        f.dependency: f
+        for f in build_report(PLAN, [held_run((), stacks, payments=ENDLESS, db=ENDLESS)]).findings
     }
     assert ([each.text for each in found["payments"].evidence], found["db"].evidence) == ([text], ())
     assert found["db"].missing.startswith("Several calls of api waited at once")
@@ -114,7 +115,7 @@ def test_a_stack_is_quoted_only_for_the_dependency_on_whose_socket_it_waited():
 
 def test_one_habit_is_one_finding_with_a_key_for_each_call():
     first = held_run(payments=ENDLESS, db=ENDLESS)
-    found = report(PLAN, [first])
+    found = build_report(PLAN, [first])
     assert found.headline.startswith("1 defect · ")
     for written in (formats.short_text(found), formats.text(found)):
         assert "  1. no-timeout (high): api → 2 dependencies" in written
@@ -131,7 +132,9 @@ def test_outages_of_http_services_wait_for_a_health_check_only_until_one_has_mis
     def waits(tries, name):
         plan = planned()
         step = plan.step(f"api -> {name}#down")
-        adapted = course.blind_checks.without_wait(plan, step, [(step, one.result) for one in tries])
+        adapted = course.blind_checks.drop_wait_for_detection(
+            plan, step, [(step, one.result) for one in tries]
+        )
         return "detected" in adapted.document["faults"][0]["until"]
 
     key = "api -> db#down"
@@ -171,12 +174,12 @@ def test_changed_keeps_new_arrows_open_defects_and_timeouts_and_lists_the_rest()
 
 def test_a_baseline_says_what_is_known_or_is_refused():
     written = json.loads(formats.as_json(assessed.example_report()))
-    known = changes.known_from(baseline.parse(json.dumps(written).encode()))
+    known = changes.known_from(baseline.parse_baseline(json.dumps(written).encode()))
     assert "api -> db" in known.arrows
     assert {"api -> recommendations#hanging", "worker#node-killed"} <= {*known.open_steps}
     assert "db#node-killed" not in known.open_steps  # a risk
     with pytest.raises(BadInput, match="Use the whole --json file"):
-        changes.known_from(baseline.parse(b'{"findings": []}'))
+        changes.known_from(baseline.parse_baseline(b'{"findings": []}'))
 
 
 @pytest.mark.parametrize(("verbose", "number"), [(False, "[2/4]"), (True, "[4/4]")])
@@ -188,5 +191,5 @@ def test_steps_are_counted_as_they_begin_unless_the_plan_was_printed(capsys, ver
 def test_changed_lists_a_hang_as_skipped_only_if_it_did_not_run():
     plan = replace(PLAN, fallbacks=("api -> db#hanging", "api -> payments#hanging"))
     hang = tried(plan, "api -> db#hanging", {"api -> db#hanging": Taken(33.0, BOTH, waiting=32.8)}, "2")
-    found = report(plan, [held_run(db=ENDLESS | {"waiting_journey": ""}), hang])
+    found = build_report(plan, [held_run(db=ENDLESS | {"waiting_journey": ""}), hang])
     assert [gap.dependency for gap in found.not_tested if gap.reason == changes.LEFT_OUT] == ["payments"]

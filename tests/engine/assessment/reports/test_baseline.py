@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from engine.assessment.reports import baseline, formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.result import Report
 from engine.errors import BadInput
 from tests.support.records.assessed import BOTH, Changes, Taken, assessed, example_report
@@ -16,11 +16,13 @@ HARD_CACHE = {"api -> cache#down": Taken(failing=BOTH)}
 
 
 def saved(found: Report) -> Report:
-    return baseline.parse(formats.as_json(found).encode())
+    return baseline.parse_baseline(formats.as_json(found).encode())
 
 
 def compared(before: Changes, now: Changes) -> Report:
-    return baseline.compared(report(*assessed(now)), saved(report(*assessed(before))))
+    return baseline.compare_with_baseline(
+        build_report(*assessed(now)), saved(build_report(*assessed(before)))
+    )
 
 
 def new(found: Report) -> list[str]:
@@ -33,7 +35,7 @@ def example() -> Report:
 
 
 def test_known_findings_pass(example: Report) -> None:
-    found = baseline.compared(example, saved(example))
+    found = baseline.compare_with_baseline(example, saved(example))
     assert (found.verdict.exit_status, found.headline) == (
         0,
         "No new findings · 9 known · 1 not tested",
@@ -70,7 +72,9 @@ def test_one_failed_pass_or_a_symptom_of_a_known_cause_is_not_new() -> None:
 
 def test_an_unfinished_assessment_neither_passes_nor_fixes() -> None:
     plan, tries = assessed({})
-    found = baseline.compared(report(plan, tries[:1]), saved(report(*assessed(HARD_CACHE))))
+    found = baseline.compare_with_baseline(
+        build_report(plan, tries[:1]), saved(build_report(*assessed(HARD_CACHE)))
+    )
     assert (found.verdict.exit_status, found.fixed) == (2, ())
 
 
@@ -80,7 +84,11 @@ def test_a_trimmed_baseline_in_any_encoding_is_enough(example: Report, encoding:
     findings = [{name: getattr(finding, name) for name in names} for finding in example.findings[1:]]
     data = json.dumps({"findings": findings}, indent=1).replace("\n", "\r\n").encode(encoding)
     expected = replace(example.findings[0], new=True)
-    assert [one for one in baseline.compared(example, baseline.parse(data)).findings if one.new] == [expected]
+    assert [
+        one
+        for one in baseline.compare_with_baseline(example, baseline.parse_baseline(data)).findings
+        if one.new
+    ] == [expected]
 
 
 @pytest.mark.parametrize(
@@ -107,5 +115,5 @@ def test_a_baseline_that_cannot_be_read_is_bad_input(tmp_path: Path, content: by
     if content is not None:
         file.write_bytes(content)
     with pytest.raises(BadInput, match=r"Can't read the baseline .*old\.json") as error:
-        baseline.read(file)
+        baseline.read_baseline(file)
     assert why in str(error.value)

@@ -10,7 +10,7 @@ from engine.assessment.plan_tuning import order
 from engine.assessment.plans import continuation
 from engine.assessment.progress import course
 from engine.assessment.reports import formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.errors import BadInput
 from engine.judge.result import Result
 from tests.support.records.applications import planned
@@ -20,7 +20,8 @@ from tests.support.records.assessed import BOTH, WEAK, Taken, assessed, shop_pla
 def states(key, changes):
     plan = shop_plan()
     return {
-        each.kind: each.reason or each.state for each in report(plan, [tried(plan, key, changes, "1")]).kinds
+        each.kind: each.reason or each.state
+        for each in build_report(plan, [tried(plan, key, changes, "1")]).kinds
     }
 
 
@@ -46,7 +47,7 @@ def test_a_mild_fault_clears_no_kind():
 
 
 def test_the_headline_has_the_only_count_of_what_was_not_tested():
-    found = report(*assessed({}))
+    found = build_report(*assessed({}))
     assert found.headline == "No defects, 1 risk · 1 not tested"
     assert "kinds tested" not in formats.text(found) + formats.markdown(found)
     assert "metastable" in formats.text(found).partition("  Not tested: ")[2].splitlines()[0]
@@ -56,7 +57,9 @@ def test_the_headline_has_the_only_count_of_what_was_not_tested():
 def test_a_quick_plan_fits_into_three_minutes_and_says_what_it_leaves_out():
     full, quick = planned(), planned(Options(quick=True))
     assert quick.duration < 180 < full.duration
-    in_order = [(turn.step.key, name) for turn in order.turns(full.steps) for name in turn.questions]
+    in_order = [
+        (turn.step.key, name) for turn in order.widest_turns_first(full.steps) for name in turn.questions
+    ]
     asked = {(step.whole, name) for step in quick.steps for name in step.asked}
     assert asked == set(list(dict.fromkeys(in_order))[: len(asked)])
     assert quick.not_tested[-1].reason == "A quick assessment does not include these faults."
@@ -75,7 +78,7 @@ def test_a_quick_assessment_starts_only_the_questions_that_fit_at_its_pace():
     quick, slow, late = (course.next_action(plan, [replace(first, took=took)]) for took in (40, 140, 175))
     assert quick.step.asked[: len(slow.step.asked)] == slow.step.asked != quick.step.asked
     assert (late.kind, late.text) == (course.DONE, course.OUT_OF_TIME)
-    assert report(plan, [replace(first, took=175)]).verdict == "unknown"
+    assert build_report(plan, [replace(first, took=175)]).verdict == "unknown"
 
 
 def test_the_single_calls_of_a_quick_assessment_get_only_the_time_that_is_left():
@@ -88,27 +91,27 @@ def test_a_quick_assessment_stops_at_its_limit():
     plan = replace(shop_plan(), time_limit=60.0)
     sound, weak = ([tried(plan, "api -> recommendations", changes, "1")] for changes in ({}, WEAK))
     assert [course.next_action(plan, tries).kind for tries in (sound, weak)] == [course.DONE, course.DONE]
-    assert course.OUT_OF_TIME in [gap.reason for gap in report(plan, weak).not_tested]
-    reasons = {each.kind: each.reason for each in report(plan, weak).kinds}
+    assert course.OUT_OF_TIME in [gap.reason for gap in build_report(plan, weak).not_tested]
+    reasons = {each.kind: each.reason for each in build_report(plan, weak).kinds}
     assert reasons["single-point"] == "Not covered by this quick assessment"
     assert reasons["metastable"] == "Needs the search for the tipping point"
 
 
 def test_a_kind_that_was_not_selected_is_not_said_to_be_impossible():
-    reasons = {each.kind: each.reason for each in report(planned(Options(only=("hanging",))), []).kinds}
+    reasons = {each.kind: each.reason for each in build_report(planned(Options(only=("hanging",))), []).kinds}
     assert reasons["single-point"] == reasons["unclean-shutdown"] == "Not covered by the selected faults"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("options", [Options(quick=True), Options(only=("hanging",))])
 def test_a_continued_plan_is_the_full_one(options):
-    full, continued = planned(), continuation.extended(Plan.from_dict(planned(options).to_dict()))
+    full, continued = planned(), continuation.extend_to_full_plan(Plan.from_dict(planned(options).to_dict()))
     assert set(continued.not_tested) == set(full.not_tested)
     assert replace(continued, not_tested=full.not_tested) == full
 
 
 def test_a_quick_report_lists_each_fault_that_it_left_out_with_one_remedy():
-    full, quick = (report(planned(options), []) for options in (Options(), Options(quick=True)))
+    full, quick = (build_report(planned(options), []) for options in (Options(), Options(quick=True)))
     faults = [
         sorted(
             (gap.service, gap.dependency, gap.question) for gap in each.not_tested if gap.action == "continue"

@@ -11,7 +11,7 @@ from engine.assessment.commands import changes
 from engine.assessment.plan_parts import EACH_CALL, FullPlan, Known
 from engine.assessment.progress import course
 from engine.assessment.reports import baseline, formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.signs import reading
 from engine.judge.availability.doubts import Doubts
 from engine.target.disturbances import CALL_FAULTS
@@ -37,7 +37,7 @@ def on_busy_host(taken, at_best, busy_runs=99):
 
 @pytest.mark.parametrize("at_best", [Taken(timeout=6.0), Taken(slower=["browse"], timeout=6.0)])
 def test_one_journey_in_doubt_is_unknown_and_closes_nothing(at_best):
-    found = report(HANG, tries := on_busy_host(TIMES_OUT, at_best))
+    found = build_report(HANG, tries := on_busy_host(TIMES_OUT, at_best))
     assert found.verdict == "unknown"
     assert [(gap.reason, gap.remedy) for gap in found.not_tested] == [
         (
@@ -48,23 +48,23 @@ def test_one_journey_in_doubt_is_unknown_and_closes_nothing(at_best):
     rows = {(row.journey, row.state) for row in found.coverage_table if row.journey}
     assert rows == {("browse", "unknown"), ("order", "clear")}
     assert "Tested and not found" not in formats.text(found)
-    (defect,) = report(HANG, driven(HANG, {ARROW: TIMES_OUT})[1]).defects
-    assert not reading.passed(defect, HANG, tries)
+    (defect,) = build_report(HANG, driven(HANG, {ARROW: TIMES_OUT})[1]).defects
+    assert not reading.is_finding_fixed(defect, HANG, tries)
 
 
 def test_a_journey_in_doubt_is_tried_again():
-    assert report(HANG, on_busy_host(TIMES_OUT, Taken(timeout=6.0), busy_runs=1)).verdict == "violated"
+    assert build_report(HANG, on_busy_host(TIMES_OUT, Taken(timeout=6.0), busy_runs=1)).verdict == "violated"
 
 
 @pytest.mark.parametrize(("duplicated", "verdict"), [({}, "held"), ({"charged": 12}, "violated")])
 def test_a_journey_that_was_only_slow_on_a_busy_host_still_counts(duplicated, verdict):
     taken = Taken(slower=["order"], timeout=0.3, duplicated=duplicated)
-    assert report(HANG, on_busy_host(taken, Taken(timeout=0.3))).verdict == verdict
+    assert build_report(HANG, on_busy_host(taken, Taken(timeout=0.3))).verdict == verdict
 
 
 def test_a_hang_that_a_limit_ended_while_calls_waited_does_not_pass():
     plan = replace(HANG, steps=(step("api", "payments", ["hanging"]),))
-    found = report(plan, driven(plan, {"api -> payments": Taken(6.0, ["order"], waiting=5.8)})[1])
+    found = build_report(plan, driven(plan, {"api -> payments": Taken(6.0, ["order"], waiting=5.8)})[1])
     assert (found.verdict, found.not_tested[0].remedy) == ("unknown", "Allow longer faults.")
 
 
@@ -81,13 +81,13 @@ def continued(tries):
 )
 def test_a_call_that_a_run_had_no_time_for_gets_another_run(tries):
     first = traced_run(CALLS, {CHARGE: tries})
-    assert report(CALLS, [first]).verdict == "unknown"
+    assert build_report(CALLS, [first]).verdict == "unknown"
     (fault,) = course.next_action(CALLS, [first]).step.document["faults"]
     assert fault["fail-call"]["skip"] == [f"order: POST /charges: {f}" for f in CALL_FAULTS if f != CHARGE[1]]
     for again, verdict in (([{}], "held"), (tries, "unknown")):
         assert course.next_action(CALLS, [first, continued(again)]).kind == course.DONE
-        assert report(CALLS, [first, continued(again)]).verdict == verdict
-    assert "Tested and not found on 2 calls: " in formats.text(report(CALLS, [first, continued([{}])]))
+        assert build_report(CALLS, [first, continued(again)]).verdict == verdict
+    assert "Tested and not found on 2 calls: " in formats.text(build_report(CALLS, [first, continued([{}])]))
 
 
 def test_after_a_defect_the_other_calls_are_tried_only_if_a_baseline_may_accept_it():
@@ -99,7 +99,7 @@ def test_after_a_defect_the_other_calls_are_tried_only_if_a_baseline_may_accept_
 
 def known_from(found, has_table=True):
     written = found.to_dict() | ({} if has_table else {"coverage_table": []})
-    return changes.known_from(baseline.parse(json.dumps(written).encode()))
+    return changes.known_from(baseline.parse_baseline(json.dumps(written).encode()))
 
 
 @pytest.mark.slow
@@ -109,7 +109,12 @@ def test_changed_asks_what_the_baseline_has_no_result_for(tries, has_table):
     plan = plan_with_calls()
     others = [one for one in assessed({})[1] if one.step != ARROW]
     runs = [traced_run(plan, {CHARGE: tries}), *others, tried(plan, f"{ARROW}#slow,hanging", {}, "99")]
-    steps = {s.whole: s for s in changes.chosen(plan.steps, (), known_from(report(plan, runs), has_table))[0]}
+    steps = {
+        s.whole: s
+        for s in changes.choose_changed_steps(
+            plan.steps, (), known_from(build_report(plan, runs), has_table)
+        )[0]
+    }
     skipped = steps[EACH_CALL].document["faults"][1]["fail-call"]["skip"]
     assert skipped == [f"order: POST /charges: {fault}" for fault in CALL_FAULTS if fault != CHARGE[1]]
     assert steps[ARROW].asked == ("errors", "hanging", "lost-response", "down")
@@ -119,17 +124,19 @@ def test_changed_asks_what_the_baseline_has_no_result_for(tries, has_table):
 @pytest.mark.slow
 def test_a_kind_is_only_partly_tested_while_changed_skips_faults_that_could_show_it():
     whole = shop_plan()
-    steps, skipped = changes.chosen(whole.steps, (), known_from(report(*assessed({}))))
+    steps, skipped = changes.choose_changed_steps(whole.steps, (), known_from(build_report(*assessed({}))))
     plan = replace(whole, steps=steps, not_tested=skipped, full=FullPlan(whole.steps, (), ()))
-    found = report(plan, tries := driven(plan)[1])
+    found = build_report(plan, tries := driven(plan)[1])
     assert found.verdict == "held"
     assert "Tested and not found" not in formats.short_text(found)
     assert "Partly tested" in formats.short_text(found)
     (kind,) = (
-        each for each in report(replace(plan, budget=0.0), tries).kinds if each.kind == "hard-dependency"
+        each
+        for each in build_report(replace(plan, budget=0.0), tries).kinds
+        if each.kind == "hard-dependency"
     )
     assert (kind.state, kind.only_with) == ("not-tested", ("hanging",))
-    assert "Partly tested" not in formats.text(report(*assessed({})))
+    assert "Partly tested" not in formats.text(build_report(*assessed({})))
 
 
 @pytest.mark.slow
@@ -162,12 +169,14 @@ def test_a_budget_needs_changed(capsys):
 
 
 def test_each_finding_has_a_row():
-    found = report(*assessed(WEAK))
+    found = build_report(*assessed(WEAK))
     in_rows = {key for row in found.coverage_table if row.state == "found" for key in row.findings}
     assert {each.key for each in found.findings} <= in_rows
 
 
 def test_a_baseline_from_a_busy_host_still_shows_a_journey_that_has_begun_to_fail():
-    old = report(HANG, on_busy_host(Taken(slower=["browse"], timeout=0.3), Taken(timeout=0.3)))
-    new = report(HANG, [tried(HANG, ARROW, {ARROW: TIMES_OUT}, "1")])
-    assert [each.kind for each in baseline.compared(new, old).findings if each.new] == ["hard-dependency"]
+    old = build_report(HANG, on_busy_host(Taken(slower=["browse"], timeout=0.3), Taken(timeout=0.3)))
+    new = build_report(HANG, [tried(HANG, ARROW, {ARROW: TIMES_OUT}, "1")])
+    assert [each.kind for each in baseline.compare_with_baseline(new, old).findings if each.new] == [
+        "hard-dependency"
+    ]

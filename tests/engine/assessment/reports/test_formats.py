@@ -8,7 +8,7 @@ import pytest
 from markdown_it import MarkdownIt
 
 from engine.assessment.reports import baseline, formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.result import Report
 from tests.support.records.assessed import example_report, shop_plan
 
@@ -35,8 +35,12 @@ def test_junit_fails_for_each_new_finding_and_errs_while_incomplete() -> None:
 
     found = example_report()
     assert totals(found) == ["9", "0", "1"]
-    assert totals(baseline.compared(found, replace(found, findings=found.findings[2:]))) == ["2", "0", "8"]
-    assert totals(report(shop_plan(), []))[:2] == ["0", "1"]
+    assert totals(baseline.compare_with_baseline(found, replace(found, findings=found.findings[2:]))) == [
+        "2",
+        "0",
+        "8",
+    ]
+    assert totals(build_report(shop_plan(), []))[:2] == ["0", "1"]
     assert totals(with_odd_names())[0] == "1"
 
 

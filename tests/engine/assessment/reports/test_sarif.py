@@ -33,7 +33,9 @@ def alerts(report: Report) -> list[tuple[str, str]]:
 
 
 def compared(report: Report, *known: Finding) -> Report:
-    return baseline.compared(report, baseline.parse(formats.as_json(Report("tours", known)).encode()))
+    return baseline.compare_with_baseline(
+        report, baseline.parse_baseline(formats.as_json(Report("tours", known)).encode())
+    )
 
 
 def test_an_unanswered_question_is_a_warning_and_hides_no_finding() -> None:

@@ -89,7 +89,7 @@ def test_nearly_equal_excerpts_are_shown_once_but_files_keep_them() -> None:
         Excerpt("log", "n1", 1.0, "Restoring 1 unacknowledged message", "api"),
         Excerpt("log", "n1", 1.0, "Task mail received", "api"),
     )
-    assert wording.distinct(evidence) == [evidence[0], *evidence[2:]]
+    assert wording.distinct_excerpts(evidence) == [evidence[0], *evidence[2:]]
     found = replace(WEAK, findings=(replace(WEAK.defects[0], evidence=evidence),))
     assert [
         written(found).count("redis.ConnectionError")
@@ -97,33 +97,38 @@ def test_nearly_equal_excerpts_are_shown_once_but_files_keep_them() -> None:
     ] == [1, 2, 2]
 
 
-def run(planned: float, took: float, *, is_whole: bool = True) -> estimates.Timed:
+def run(planned: float, took: float, *, is_whole: bool = True) -> estimates.TimedRun:
     step = Step("key", "web", "db", {"f0": "down"} if planned else {}, {}, planned or 10.0)
-    return estimates.Timed(step, took, is_whole)
+    return estimates.TimedRun(step, took, is_whole)
 
 
 @pytest.mark.parametrize("course", COURSES.values(), ids=COURSES)
 def test_halfway_the_measured_pace_gives_the_time_left_within_a_factor_of_three(course) -> None:
     half = len(course) // 2
     planned, took = map(sum, zip(*course[half:], strict=True))
-    assert took / 3 < estimates.left(planned, [run(*each) for each in course[:half]]) < 3 * took
+    assert took / 3 < estimates.seconds_left(planned, [run(*each) for each in course[:half]]) < 3 * took
 
 
 def test_quick_runs_shorten_the_time_left_and_slow_ones_lengthen_it() -> None:
-    quick, planned, slow = (estimates.left(600, [run(60, took)] * 9) for took in (30, 60, 120))
+    quick, planned, slow = (estimates.seconds_left(600, [run(60, took)] * 9) for took in (30, 60, 120))
     assert (quick, planned, slow) == pytest.approx((330, 600, 1140))
 
 
 def test_a_run_that_ended_early_and_a_repair_are_no_signs_of_speed() -> None:
-    assert estimates.left(300, [run(60, 5, is_whole=False), run(0, 3)]) > 300
+    assert estimates.seconds_left(300, [run(60, 5, is_whole=False), run(0, 3)]) > 300
 
 
 def test_a_wait_for_a_person_does_not_lengthen_the_time_left() -> None:
-    check = estimates.Timed(replace(run(0, 0).step, key=CHECK), 20.0, is_whole=True)
-    assert estimates.left(300, [run(60, 90), *[check] * 90]) == estimates.left(300, [run(60, 90), check])
+    check = estimates.TimedRun(replace(run(0, 0).step, key=CHECK), 20.0, is_whole=True)
+    assert estimates.seconds_left(300, [run(60, 90), *[check] * 90]) == estimates.seconds_left(
+        300, [run(60, 90), check]
+    )
 
 
 def test_the_plan_gives_one_time_within_its_limit() -> None:
     steps = [run(100, 0).step] * 4
-    assert (estimates.in_words(steps), estimates.in_words(steps, 180)) == ("about 7 min", "about 3 min")
-    assert estimates.left(100, [run(60, 170)], time_limit=180) == 10
+    assert (estimates.describe_duration(steps), estimates.describe_duration(steps, 180)) == (
+        "about 7 min",
+        "about 3 min",
+    )
+    assert estimates.seconds_left(100, [run(60, 170)], time_limit=180) == 10

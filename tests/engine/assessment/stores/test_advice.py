@@ -11,7 +11,7 @@ from bench.power._servers import SERVERS
 from engine import kinds, managers
 from engine.assessment import rules
 from engine.assessment.advice import Advice, Change, Store, libraries
-from engine.assessment.advice.remedies import _no_takeover, for_run
+from engine.assessment.advice.remedies import _advise_on_missing_takeover, advise_on_run
 from engine.assessment.runs import findings_of
 from engine.judge.result import Result
 from engine.records.verdict import Judgement, Verdict
@@ -50,7 +50,7 @@ def result(parts, settings):
 
 
 def advice(kind, parts, settings=""):
-    return for_run(result(parts, settings), kind, NODES)[0]
+    return advise_on_run(result(parts, settings), kind, NODES)[0]
 
 
 TAKEOVER = {"fault": "f0", "from": "n1", "to": "n2", "after": 30.0, "fault_lasted": 30.1}
@@ -260,7 +260,7 @@ def test_nginx_is_told_of_fail_timeout_if_it_skipped_a_node_that_was_up(fault, i
 
 @pytest.mark.parametrize("has_hung", [True, False])
 def test_a_balancer_needs_a_timeout_only_for_a_node_that_hung(has_hung):
-    found = libraries.advice("single-point", "http", [], programs=["nginx"], has_hung=has_hung)
+    found = libraries.advise_on_library("single-point", "http", [], programs=["nginx"], has_hung=has_hung)
     assert ("proxy_read_timeout" in found.words) == has_hung
 
 
@@ -286,7 +286,7 @@ def test_advice_cites_no_option_of_another_system(kind):
         rows = [results.setting("setup", setup)] if setup else []
         found = Result.from_dict({"settings": rows})
         advised = [Store(found, kind).advice(finding) for finding in get_args(kinds.Finding)]
-        said = " ".join(each.as_fix for each in (*advised, _no_takeover(found, kind)))
+        said = " ".join(each.as_fix for each in (*advised, _advise_on_missing_takeover(found, kind)))
         cited = {owner for owner, words in OWN_WORDS.items() if re.search(words, said)}
         assert cited == ({(family, setup)} if setup else set())
 
@@ -297,7 +297,7 @@ def test_the_general_fix_of_a_rule_names_no_product():
 
 
 def test_a_store_is_consul_if_its_requests_are_those_of_consul():
-    http = kinds.of("http")
+    http = kinds.facts_of("http")
     assert (http._setup_of(CONSUL["requests"]), http._setup_of({"read": "GET /v1/kv/{key}"})) == (
         "Consul",
         "",

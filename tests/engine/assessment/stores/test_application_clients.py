@@ -6,7 +6,7 @@ import pytest
 
 from engine.assessment import Try
 from engine.assessment.reports import formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.judge.result import LeaderChange
 from engine.judge.result_parts.clients_result import ApplicationClients, Connections
 from engine.judge.result_parts.cluster_result import Takeover, WritePause
@@ -42,7 +42,7 @@ def assessed(question: str, change=lambda result: result, **clients):
         return change(replace(sound(step), application_clients=replace(usual, **clients)))
 
     plan = planned(watched(), SENTINELS, allow_data_loss=True)
-    return report(plan, driven(plan, result_of))
+    return build_report(plan, driven(plan, result_of))
 
 
 def long_fault(result):
@@ -148,7 +148,7 @@ def test_new_connections_that_a_smart_shutdown_refuses_get_the_advice_of_the_ope
     clients = ApplicationClients(WORDS, new=paused(57.0), kept=Connections(), direct=Connections())
     plan = planned(store(kind="postgres"), only=("leader-partition",))
     tries = driven(plan, lambda step: replace(sound(step), application_clients=clients, settings=settings))
-    (finding,) = report(plan, tries).findings
+    (finding,) = build_report(plan, tries).findings
     assert (finding.key, "`smartShutdownTimeout: 0`" in finding.fix) == ("stuck-clients:orders:new", True)
 
 
@@ -257,7 +257,7 @@ def test_a_replica_that_is_elected_after_a_crash_of_all_nodes_gets_the_advice_on
 
     plan = planned(allow_data_loss=True, only=("all-crash",))
     (step,) = plan.steps
-    (finding,) = report(plan, [Try(step.key, "1", durable_but_behind(sound(step)))]).findings
+    (finding,) = build_report(plan, [Try(step.key, "1", durable_but_behind(sound(step)))]).findings
     assert finding.fix.startswith("Use `WAIT 1 1000`")
 
 

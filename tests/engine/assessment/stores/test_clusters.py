@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from engine.assessment.plan_parts import Try
-from engine.assessment.plan_tuning.slowing import slowed
+from engine.assessment.plan_tuning.slowing import slow_down_plan
 from engine.assessment.plans import planning
 from engine.assessment.reports import baseline
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.records.causes import Cause, Reason
 from tests.support.records.applications import planned, shop
 from tests.support.records.assessed import BOTH, Taken, result, shop_plan, step
@@ -21,7 +21,7 @@ def reported(service, question, *taken, limit="44s"):
     faults = [{**fault, "for": limit, "until": "2s"} for fault in asked.document["faults"]]
     asked = replace(asked, document={**asked.document, "faults": faults})
     tries = [Try(service, run, result(asked, taken)) for run in "12"]
-    return report(replace(shop_plan(), steps=(asked,)), tries)
+    return build_report(replace(shop_plan(), steps=(asked,)), tries)
 
 
 def state(found, kind):
@@ -65,8 +65,10 @@ def test_a_cut_that_leaked_before_the_kill_closes_no_finding_of_a_baseline_and_h
     leak = Reason("queue-1 still reached queue-2", Cause.LEAKED)
     before = reported("queue", "leader-cut-off", Taken(2, lost={"mailed": 10}), Taken(8, ORDER, until=5))
     kill = Taken(35, ORDER, until=30)
-    assert baseline.compared(reported("queue", "leader-cut-off", Taken(2, ORDER), kill), before).fixed
-    after = baseline.compared(
+    assert baseline.compare_with_baseline(
+        reported("queue", "leader-cut-off", Taken(2, ORDER), kill), before
+    ).fixed
+    after = baseline.compare_with_baseline(
         reported("queue", "leader-cut-off", Taken(2, ORDER, untested=leak), kill), before
     )
     assert (after.verdict, after.fixed, len(after.still_open)) == ("unknown", (), 1)
@@ -112,5 +114,5 @@ def test_a_node_of_the_entry_service_is_frozen_only_behind_a_balancer(entry):
 
 
 def test_a_lower_load_still_gives_the_cut_off_leader_three_writes():
-    cut, kill = slowed(planned(), 0.5, 0.43).step("queue#leader-cut-off").document["faults"]
+    cut, kill = slow_down_plan(planned(), 0.5, 0.43).step("queue#leader-cut-off").document["faults"]
     assert (cut["until"], kill["during"]) == ("6s", True)

@@ -14,7 +14,7 @@ from engine import managers
 from engine.assessment import Try, questions
 from engine.assessment.cluster import coordinator, words
 from engine.assessment.cluster.question import Store
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.clients.usage import Usage
 from engine.errors import Refused
 from engine.judge.clusters.cluster_limits import FAILOVER
@@ -61,7 +61,7 @@ def over_ssh(local: Target) -> Target:
 
 def findings(services, question: str, result: Result) -> dict:
     plan = planned(*services, only=(question,), allow_data_loss=True)
-    found = report(plan, [Try(plan.steps[0].key, "1", result)])
+    found = build_report(plan, [Try(plan.steps[0].key, "1", result)])
     return {finding.key: finding for finding in found.findings}
 
 
@@ -125,8 +125,10 @@ def test_a_list_that_lacks_some_sentinels_is_refused():
 
 def test_the_host_stays_down_until_the_lock_of_the_leader_can_expire():
     store, etcd = patroni()
-    cluster = Store(store, True, 20.0, 40.0, Usage(), coordinator=coordinator.of(store, [etcd], live=False))
-    ((_, crash),) = questions.named("host-down").faults(cluster)
+    cluster = Store(
+        store, True, 20.0, 40.0, Usage(), coordinator=coordinator.find_coordinator(store, [etcd], live=False)
+    )
+    ((_, crash),) = questions.get_question("host-down").faults(cluster)
     assert crash.longest > 40
 
 
@@ -155,7 +157,7 @@ def test_a_failover_after_the_return_of_the_members_proves_nothing():
     members, leader = result.faults
     result = replace(result, faults=(replace(members, healing_at=leader.injected_at + 1), leader))
     plan = planned(*patroni(), only=("host-down",), allow_data_loss=True)
-    gaps = report(plan, [Try(plan.steps[0].key, "1", result)]).not_tested
+    gaps = build_report(plan, [Try(plan.steps[0].key, "1", result)]).not_tested
     assert any("The host was back too soon" in gap.reason for gap in gaps)
 
 
@@ -215,5 +217,5 @@ def test_a_pause_without_the_coordinator_is_no_finding_on_an_overloaded_host():
 
 def test_the_table_says_that_new_connections_need_the_sentinels():
     plan = planned(*sentinel(), only=("coordinator-down",))
-    found = report(plan, [Try(plan.steps[0].key, "1", recorded("sentinel-coordinator"))])
-    assert any("new connections failed for" in line for line in words.lines(found.store))
+    found = build_report(plan, [Try(plan.steps[0].key, "1", recorded("sentinel-coordinator"))])
+    assert any("new connections failed for" in line for line in words.format_table(found.store))

@@ -30,7 +30,7 @@ def assessed(pause, takeovers=STAYED, watchdog="-1", doubt=""):
 
 def report_of(result_of):
     plan = planned(store(kind="mongodb"), only=("disk-stall",), allow_data_loss=True)
-    return reporting.report(plan, driven(plan, result_of))
+    return reporting.build_report(plan, driven(plan, result_of))
 
 
 def until_rollback(start=INJECTED):

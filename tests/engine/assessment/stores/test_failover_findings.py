@@ -73,7 +73,7 @@ def outage_of(run: RunRecord) -> Finding:
 
 
 def tips(run: RunRecord) -> list[str]:
-    return [each.as_fix for each in remedies.for_run(run.result, "postgres", ["pg1", "pg2"])]
+    return [each.as_fix for each in remedies.advise_on_run(run.result, "postgres", ["pg1", "pg2"])]
 
 
 @pytest.mark.parametrize(
@@ -208,7 +208,9 @@ def assessed(run: RunRecord, limit: str = "120s") -> dict[str, Finding]:
     step = replace(
         seen.step, key="kintodb#leader-silent", questions={"f0": "leader-silent"}, document=document
     )
-    return {each.kind: each for group in reading.read([replace(seen, step=step)]) for each in group}
+    return {
+        each.kind: each for group in reading.derive_findings([replace(seen, step=step)]) for each in group
+    }
 
 
 def test_an_assessment_advises_on_the_parts_of_a_silent_leader() -> None:
@@ -252,4 +254,4 @@ def test_two_leaders_are_no_second_finding_beside_the_writes_that_they_lost() ->
 def test_wait_is_not_advised_against_the_losses_of_a_switchover_by_sentinel(fault: str, advice: str) -> None:
     run = failover("cut", {"setup": "Sentinel"})
     result = replace(run.result, faults=(replace(run.result.faults[0], name=fault),))
-    assert advice in next(remedies.for_writes(result, "redis", alone=False)).as_fix
+    assert advice in next(remedies.advise_on_writes(result, "redis", alone=False)).as_fix

@@ -13,7 +13,7 @@ from engine.assessment.commands.live_progress import LiveProgress
 from engine.assessment.commands.new_findings import NewFindings
 from engine.assessment.plan_parts import CHECK
 from engine.assessment.progress import course
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.clients.usage import Usage
 from engine.errors import Refused
 from engine.judge.result_parts.cluster_result import Takeover, WritePause
@@ -60,7 +60,7 @@ def test_each_further_kind_has_its_own_row_and_needs_no_consent():
         "A learner crashes": ["follower:learner"],
         "An observer crashes": ["follower:observer"],
     }
-    passed = {row.failure for row in report(plan, driven(plan)).store.rows if row.state == "passed"}
+    passed = {row.failure for row in build_report(plan, driven(plan)).store.rows if row.state == "passed"}
     assert passed >= crashes(plan).keys()
 
 
@@ -84,13 +84,15 @@ def test_followers_of_an_unknown_kind_crash_in_turn():
     ],
 )
 def test_the_choice_follows_the_kinds_and_the_votes(word, followers, chosen):
-    assert blast_radius.by_kind(word, "L", dict(zip("abcd", followers, strict=False))) == list(chosen)
+    assert blast_radius.select_by_follower_kind(
+        word, "L", dict(zip("abcd", followers, strict=False))
+    ) == list(chosen)
     assert blast_radius.max_nodes([word], store(len(followers) + 1)) == len(chosen)
 
 
 def test_a_kind_that_the_cluster_no_longer_has_is_refused():
     with pytest.raises(Refused, match=r"No follower matches “follower:learner”\. Choose from: ordinary"):
-        blast_radius.by_kind("follower:learner", "L", {"a": VOTER})
+        blast_radius.select_by_follower_kind("follower:learner", "L", {"a": VOTER})
 
 
 @pytest.mark.parametrize(
@@ -139,5 +141,5 @@ def test_a_finding_names_a_leader_that_was_elected_only_after_the_fault():
         )
 
     plan = planned(only=("leader-freeze",))
-    (finding,) = report(plan, driven(plan, late)).findings
+    (finding,) = build_report(plan, driven(plan, late)).findings
     assert finding.text.endswith("froze. n2 became the leader only after the fault.")

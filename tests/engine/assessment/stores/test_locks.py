@@ -8,7 +8,7 @@ from engine.assessment import advice
 from engine.assessment.cluster import words
 from engine.assessment.commands import verification
 from engine.assessment.reports import formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.judge.result import LeaderChange, Operations
 from engine.judge.result_parts.lock_result import Locks
 from engine.records.verdict import Judgement, Verdict
@@ -35,14 +35,16 @@ def with_lock(step, locks):
 
 def assessed(locks):
     plan = planned(locks=True, allow_data_loss=True)
-    found = report(plan, driven(plan, lambda s: with_lock(s, locks) if s.asked == (QUESTION,) else sound(s)))
-    return found, next(own for row, own in words.cells(found.store) if row.question == QUESTION)
+    found = build_report(
+        plan, driven(plan, lambda s: with_lock(s, locks) if s.asked == (QUESTION,) else sound(s))
+    )
+    return found, next(own for row, own in words.rows_with_cells(found.store) if row.question == QUESTION)
 
 
 def test_the_question_is_neither_asked_nor_listed_unless_it_is_chosen():
     plan = planned()
     assert "lock-partition" not in str(plan.to_dict())
-    assert "unsafe-lock" not in formats.as_json(report(plan, driven(plan)))
+    assert "unsafe-lock" not in formats.as_json(build_report(plan, driven(plan)))
 
 
 @pytest.mark.parametrize("service", [store(1), store(kind="mariadb")])
@@ -66,9 +68,9 @@ def test_two_holders_are_a_defect_that_can_be_verified():
 def test_one_holder_passes_and_is_not_counted_as_a_check_of_writes():
     found, cells = assessed(SAFE)
     plan = planned(allow_data_loss=True)
-    without_lock = report(plan, driven(plan))
+    without_lock = build_report(plan, driven(plan))
     assert (found.verdict, cells[0].note, cells[-1].text) == (Verdict.HELD, "one holder at a time", "Passed")
-    assert words.sentence(found) == words.sentence(without_lock)
+    assert words.store_headline(found) == words.store_headline(without_lock)
     assert not found.not_tested
 
 
@@ -82,13 +84,13 @@ def test_the_advice_follows_the_cause():
     result = with_lock(step, UNSAFE)
     killed = replace(result, faults=(replace(result.faults[0], name="kill"),), leader_changes=())
     early = replace(result, locks=replace(UNSAFE, overlaps_before_faults=1))
-    assert "appendfsync always" in advice.for_lock(advice.Store(killed, "redis"), alone=True).words
-    assert "ended the lock early" in advice.for_lock(advice.Store(early, "redis"), alone=False).words
-    assert "former leader" in advice.for_lock(advice.Store(result, "postgres"), alone=False).words
+    assert "appendfsync always" in advice.advise_on_lock(advice.Store(killed, "redis"), alone=True).words
+    assert "ended the lock early" in advice.advise_on_lock(advice.Store(early, "redis"), alone=False).words
+    assert "former leader" in advice.advise_on_lock(advice.Store(result, "postgres"), alone=False).words
 
 
 def test_the_lock_test_alone_has_a_headline_of_its_own():
     plan = planned(locks=True, only=(QUESTION,))
-    assert "to one client at a time" in words.sentence(
-        report(plan, driven(plan, lambda s: with_lock(s, SAFE)))
+    assert "to one client at a time" in words.store_headline(
+        build_report(plan, driven(plan, lambda s: with_lock(s, SAFE)))
     )

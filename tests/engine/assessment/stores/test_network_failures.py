@@ -8,7 +8,7 @@ import pytest
 from engine import faults
 from engine.assessment import questions
 from engine.assessment.cluster.question import Store
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.clients.usage import Usage
 from engine.judge import users
 from engine.judge.result import LeaderView
@@ -25,12 +25,12 @@ QUESTIONS = ("follower-partition", "link-broken", "leader-slow")
 def asked(question, nodes=3, *, has_leader=True, detection=5.0):
     """Returns the fault as an experiment has it, or None."""
     cluster = Store(store(nodes, "etcd"), has_leader, detection, detection, Usage(), first_node="n3")
-    return next((way.entry() for (way,) in questions.named(question).faults(cluster)), None)
+    return next((way.entry() for (way,) in questions.get_question(question).faults(cluster)), None)
 
 
 def assessed(question, result_of, service=None, **options):
     plan = planned(service or store(kind="etcd"), only=(question,), **options)
-    found = report(plan, driven(plan, lambda step: result_of(step) if step.asked else sound(step)))
+    found = build_report(plan, driven(plan, lambda step: result_of(step) if step.asked else sound(step)))
     (row,) = (row for row in found.store.rows if row.question == question)
     return row, {finding.kind: finding for finding in found.findings}
 
@@ -80,13 +80,13 @@ def test_clients_still_reach_the_follower_and_the_slow_leader():
 
 def test_the_run_watches_the_cluster_after_the_return_of_the_follower():
     cluster = Store(store(kind="etcd"), True, 15.0, 15.0, Usage())
-    assert questions.named("follower-partition").own_test(cluster)["recovery"]["stable"] == "6s"
+    assert questions.get_question("follower-partition").own_test(cluster)["recovery"]["stable"] == "6s"
 
 
 def test_the_broken_link_leads_to_the_follower_that_writes_depend_on():
     followers = {"n1": Follower(), "n3": Follower(FollowerKind.SYNCHRONOUS)}
-    fault = faults.named("partition")(**asked("link-broken")["partition"])
-    with patch.object(victims.follower_kinds, "of", return_value=followers):
+    fault = faults.find_fault_class("partition")(**asked("link-broken")["partition"])
+    with patch.object(victims.follower_kinds, "followers_of", return_value=followers):
         assert victims._with_followers(fault, store(), "n2").links == ["leader <-> n3"]
 
 

@@ -12,7 +12,7 @@ from engine import undo
 from engine.assessment import Options, Plan
 from engine.assessment.cluster import pods
 from engine.assessment.plans import planning
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.drivers.ephemeral import Ephemeral
 from engine.drivers.kubernetes import chart
 from engine.faults.delete_pod import DeletePod
@@ -185,7 +185,9 @@ def test_a_loss_after_a_deletion_is_its_own_finding_and_points_to_the_hook(in_po
     live = rehearsed(service)
     assert len(live.step("orders (leader-deleted)").document["faults"]) == (3 if has_hook else 1)
     plan = replace(plan, store=live.store)
-    found = {each.question: each for each in report(plan, driven(plan, lambda s: losing(sound(s)))).findings}
+    found = {
+        each.question: each for each in build_report(plan, driven(plan, lambda s: losing(sound(s)))).findings
+    }
     assert found["leader-deleted"].text.endswith("lost when the pod of the leader of orders was deleted.")
     assert found["leader-deleted"].fix.startswith(pods.HOOK) is has_hook
     assert "preStop" not in found["leader-partition"].fix
@@ -200,7 +202,7 @@ def test_a_crash_does_not_pass_if_a_supervisor_restarts_the_leader_before_a_fail
         )
 
     plan = planned(allow_data_loss=True, only=("leader-crash",))
-    (row,) = report(plan, driven(plan, restarted)).store.rows
+    (row,) = build_report(plan, driven(plan, restarted)).store.rows
     assert row.state == "not-tested"
 
 
@@ -211,7 +213,7 @@ def test_a_restart_that_the_kubelet_delayed_is_not_a_quick_restart(down, expecte
         return replace(result, faults=tuple(replace(f, ended_at=f.injected_at + down) for f in result.faults))
 
     plan = planned(allow_data_loss=True, only=("leader-restart",))
-    (row,) = report(plan, driven(plan, restarted)).store.rows
+    (row,) = build_report(plan, driven(plan, restarted)).store.rows
     assert row.state == expected
 
 
@@ -222,7 +224,7 @@ def test_a_slow_deletion_is_one_finding_apart_from_a_slow_failover_after_a_crash
         return changed(replace(result, faults=faults, duration=75.0), pause=WritePause(2.0, 63.0))
 
     plan = planned(in_pods(image="engine"), allow_data_loss=True, only=("leader-crash", "leader-deleted"))
-    found = {each.key: each.question for each in report(plan, driven(plan, slow)).findings}
+    found = {each.key: each.question for each in build_report(plan, driven(plan, slow)).findings}
     assert found == {
         "slow-failover:orders:in-failover": "leader-crash",
         "slow-failover:orders:in-deletion": "leader-deleted",

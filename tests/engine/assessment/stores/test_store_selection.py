@@ -54,7 +54,7 @@ def test_the_worst_group_and_its_worst_rows_come_first():
         return losing(sound(step)) if step.asked == ("leader-partition",) else sound(step)
 
     found = assessed(result_of)
-    groups = {name: [row for row, _ in rows] for name, rows in words.grouped(found.store)}
+    groups = {name: [row for row, _ in rows] for name, rows in words.group_rows(found.store)}
     assert list(groups) == ["", "Network", "Crashes", "Disks", "Maintenance"]
     assert [(row.question, bool(row.option)) for row in groups["Network"][:2]] == [
         ("leader-partition", False),

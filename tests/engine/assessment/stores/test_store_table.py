@@ -10,7 +10,7 @@ from engine.assessment.cluster import words
 from engine.assessment.plan_parts import CHECK, SAFER_CLIENT
 from engine.assessment.plans import data_loss
 from engine.assessment.reports import formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.result import Report
 from engine.formats import text
 from engine.inspection.discovery import Discovered
@@ -33,7 +33,7 @@ from tests.support.records.stores import (
 
 
 def cell(found: Report, question: str, column: str) -> str:
-    cells = next(own for row, own in words.cells(found.store) if row.question == question)
+    cells = next(own for row, own in words.rows_with_cells(found.store) if row.question == question)
     return " ".join(str(cells[words.COLUMNS.index(column)]).split())
 
 
@@ -145,19 +145,19 @@ def test_reads_of_uncommitted_writes_are_explained():
 )
 def test_the_headline_counts_the_failures_that_were_left_out(options, headline):
     plan = planned(**options)
-    found = report(plan, driven(plan, weak if options else sound))
+    found = build_report(plan, driven(plan, weak if options else sound))
     assert found.headline == headline
     assert all(headline in form(found) for form in (formats.short_text, formats.markdown))
 
 
 def test_a_store_without_a_driver_has_no_tested_failure():
     plan = planned(store(has_driver=False))
-    assert report(plan, driven(plan)).headline.endswith(" · 0 of 14 failures tested")
+    assert build_report(plan, driven(plan)).headline.endswith(" · 0 of 14 failures tested")
 
 
 def test_an_assessment_that_tested_no_failure_does_not_pass():
     plan = planned(only=("no-failure",))
-    found = report(plan, driven(plan))
+    found = build_report(plan, driven(plan))
     assert (found.headline.endswith(" · 0 of 14 failures tested"), found.verdict.exit_status) == (True, 2)
     assert ("Inconclusive" in formats.markdown(found), "<error" in formats.junit(found)) == (True, True)
 
@@ -196,7 +196,7 @@ def test_an_option_with_which_writes_did_not_resume_is_not_said_to_help():
     stopped = WritePause(INJECTED, 10.0, resumed=False)
     plan = planned(only=("leader-freeze",))
     tries = driven(plan, lambda step: changed(sound(step), pause=stopped) if step.is_repeat else weak(step))
-    (loss,) = report(plan, tries).defects
+    (loss,) = build_report(plan, tries).defects
     assert "prevented" not in loss.fix
     assert "In a repeat with `WAIT 1 1000`, writes did not resume when the leader freezes." in loss.fix
 
@@ -219,7 +219,7 @@ def test_a_repeat_that_could_not_begin_is_tried_again_after_a_check(failed_start
     plan = planned(only=("leader-freeze",))
     tries = driven(plan, lambda step: refusals.pop() if step.is_repeat and refusals else weak(step))
     assert [one.step for one in tries[1:3]] == [plan.steps[0].key + SAFER_CLIENT, CHECK]
-    assert report(plan, tries).store.rows[-1].state == state
+    assert build_report(plan, tries).store.rows[-1].state == state
 
 
 def test_a_repeat_whose_fault_never_began_has_no_figures():
@@ -228,7 +228,7 @@ def test_a_repeat_whose_fault_never_began_has_no_figures():
         return replace(weak(step), **never_began) if step.is_repeat else weak(step)
 
     plan = planned(only=("leader-freeze",))
-    row = report(plan, driven(plan, result_of)).store.rows[-1]
+    row = build_report(plan, driven(plan, result_of)).store.rows[-1]
     assert (bool(row.option), row.state, row.lost, row.acknowledged) == (True, "not-tested", None, 0)
 
 
@@ -244,7 +244,7 @@ def test_a_store_on_another_host_has_no_comma_after_its_type():
 
 def test_the_short_result_names_each_failure_that_was_left_out_and_the_remedy():
     plan = planned()
-    listed = formats.short_text(report(plan, driven(plan))).partition("\nNot tested\n")[2].splitlines()
+    listed = formats.short_text(build_report(plan, driven(plan))).partition("\nNot tested\n")[2].splitlines()
     assert listed[:-1] == [
         "  This test can destroy existing data. It has no append-only file.",
         "    orders: leader-crash, leader-restart, rolling-restart, second-failover",

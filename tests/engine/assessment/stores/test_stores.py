@@ -10,7 +10,7 @@ from engine.assessment.commands import verification
 from engine.assessment.plan_parts import CHECK
 from engine.assessment.plans import planning
 from engine.assessment.reports import baseline, formats
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.result import Report
 from engine.errors import BadInput, Refused
 from engine.experiment.objectives import Objectives
@@ -32,7 +32,7 @@ def asked(plan: Plan) -> list[str]:
 
 def assessed(result_of=sound, **options) -> Report:
     plan = planned(allow_data_loss=True, **options)
-    return report(plan, driven(plan, result_of))
+    return build_report(plan, driven(plan, result_of))
 
 
 def at(question: str, change):
@@ -99,13 +99,13 @@ def test_without_test_data_the_headline_says_that_no_data_was_checked():
     plan = planned(test_data=False, allow_data_loss=True)
     assert "leader-killed" in asked(plan)
     assert not any("workload" in step.document for step in (*plan.steps, *plan.repairs))
-    assert "no data was checked" in report(plan, []).headline
+    assert "no data was checked" in build_report(plan, []).headline
 
 
 def test_a_store_without_a_driver_does_not_pass():
     plan = planned(store(has_driver=False))
     assert asked(plan) == ["no-failure"]
-    found = report(plan, driven(plan))
+    found = build_report(plan, driven(plan))
     assert found.verdict is Verdict.UNKNOWN
     assert "orders has no driver." in [gap.reason for gap in found.not_tested]
 
@@ -137,7 +137,7 @@ def test_a_sound_store_passes_with_one_sentence():
 
 def test_the_table_fills_in_and_a_stopped_assessment_does_not_pass():
     plan = planned(allow_data_loss=True)
-    found = report(plan, driven(plan)[:3])
+    found = build_report(plan, driven(plan)[:3])
     assert [row.state for row in found.store.rows] == ["passed"] * 3 + ["planned"] * 12
     assert found.verdict is Verdict.UNKNOWN
     assert found.headline.startswith("Incomplete")
@@ -358,7 +358,7 @@ def verified(finding, result_of, **options) -> tuple[Verdict, int]:
     plan = planned(**vars(verification.options_for(finding, planning.Options(**options))))
     verification.refuse_left_out(finding, plan)
     tries = driven(plan, result_of)
-    return verification.concluded(finding, report(plan, tries)).verdict, len(tries)
+    return verification.conclude_verification(finding, build_report(plan, tries)).verdict, len(tries)
 
 
 def test_a_fix_is_verified_by_its_own_question_and_only_with_consent():
@@ -372,14 +372,18 @@ def test_a_fix_is_verified_by_its_own_question_and_only_with_consent():
 def test_one_clean_failover_does_not_close_the_loss_of_a_single_write():
     old = assessed(at("leader-freeze", lambda result: losing(result, 1)))
     assert verified(old.findings[0], sound) == (Verdict.HELD, 5)
-    assert not baseline.compared(assessed(), baseline.parse(formats.as_json(old).encode())).fixed
+    assert not baseline.compare_with_baseline(
+        assessed(), baseline.parse_baseline(formats.as_json(old).encode())
+    ).fixed
 
 
 def test_a_baseline_accepts_the_known_loss_and_not_one_with_another_cause():
-    old = baseline.parse(formats.as_json(assessed(at("all-crash", losing))).encode())
-    assert baseline.compared(assessed(at("all-crash", losing)), old).verdict is Verdict.HELD
-    assert [each.key for each in baseline.compared(assessed(weak), old).findings if each.new] == [CUT]
-    assert [each.key for each in baseline.compared(assessed(), old).fixed] == [CRASH]
+    old = baseline.parse_baseline(formats.as_json(assessed(at("all-crash", losing))).encode())
+    assert baseline.compare_with_baseline(assessed(at("all-crash", losing)), old).verdict is Verdict.HELD
+    assert [
+        each.key for each in baseline.compare_with_baseline(assessed(weak), old).findings if each.new
+    ] == [CUT]
+    assert [each.key for each in baseline.compare_with_baseline(assessed(), old).fixed] == [CRASH]
 
 
 def test_a_loss_in_the_power_failure_gets_the_setting_that_syncs_and_says_what_time_it_spans():
@@ -433,8 +437,8 @@ def test_a_partition_that_leaked_closes_no_finding_of_a_baseline(has_recovered):
         return replace(result, faults=(cut,), evidence=evidence)
 
     before = assessed(at("leader-partition", losing))
-    assert [finding.key for finding in baseline.compared(assessed(), before).fixed] == [CUT]
-    after = baseline.compared(assessed(at("leader-partition", leaking)), before)
+    assert [finding.key for finding in baseline.compare_with_baseline(assessed(), before).fixed] == [CUT]
+    after = baseline.compare_with_baseline(assessed(at("leader-partition", leaking)), before)
     assert (after.fixed, [finding.key for finding in after.still_open]) == ((), [CUT])
     assert any("The fault did not hold: n1 still reached" in gap.reason for gap in after.not_tested)
 
@@ -448,7 +452,7 @@ def test_a_set_gets_updates_and_a_loss_of_only_those_has_its_own_advice():
             result = sound(step)
             return replace(result, operations=replace(result.operations, lost=4, lost_updates=lost_updates))
 
-        return report(plan, driven(plan, result_of)).findings[0]
+        return build_report(plan, driven(plan, result_of)).findings[0]
 
     assert "only updates of existing keys" in finding(4).text
     assert finding(4).fix.startswith("Check how the nodes merge")

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from engine.assessment.cluster import failover_command
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.errors import BadInput
 from engine.judge.result_parts.cluster_result import WritePause
 from engine.run.commands.assess_file import Described
@@ -20,7 +20,7 @@ def faults_of(plan):
 
 def assessed(change):
     plan = planned(store(1, "postgres", has_driver=False), failover_command=COMMAND, only=("switchover",))
-    return report(plan, driven(plan, lambda step: change(sound(step))))
+    return build_report(plan, driven(plan, lambda step: change(sound(step))))
 
 
 def test_without_a_command_the_manager_switches_over():
@@ -40,7 +40,7 @@ def test_the_command_is_the_only_fault(has_driver):
     plan = planned(store(kind="postgres", has_driver=has_driver), failover_command=COMMAND)
     (fault,) = faults_of(plan).values()
     assert fault["failover-command"] == {"command": ["cloud", "fail-over", "my db"]}
-    rows = {row.question: row for row in report(plan, driven(plan)).store.rows}
+    rows = {row.question: row for row in build_report(plan, driven(plan)).store.rows}
     assert (rows["switchover"].state, rows["leader-crash"].state) == ("passed", "not-tested")
     assert "only fault" in rows["leader-crash"].reason
 
@@ -81,13 +81,13 @@ def test_an_application_is_refused_with_the_way_to_test_it():
 )
 def test_a_mistake_in_the_command_is_named(given, why):
     with pytest.raises(BadInput, match=why):
-        failover_command.read(given)
+        failover_command.read_command(given)
 
 
 def test_a_file_names_the_command_and_its_secrets_are_sealed(tmp_path, monkeypatch):
     monkeypatch.setenv("CHAOSBOARD_STATE", str(tmp_path))
     command = ["REGION=west", "API_TOKEN=not-for-the-plan", "cloud", "size=2"]
     described = Described.of_document({"targets": [store().to_dict()], "failover_command": command})
-    parameters = failover_command.parameters(described.failover_command)
+    parameters = failover_command.parse_fault_parameters(described.failover_command)
     assert (parameters["command"], parameters["env"]["REGION"]) == (["cloud", "size=2"], "west")
     assert parameters["env"]["API_TOKEN"].startswith("sealed:")

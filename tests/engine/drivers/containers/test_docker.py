@@ -135,10 +135,10 @@ def test_chaosboard_and_what_it_needs_are_refused(
 def test_a_process_in_a_container_knows_it(engine: DockerEngine) -> None:
     container, other = engine.run("web-1"), engine.run("web-2")
     inside = engine.proc(pid_of(container)) / "mountinfo"
-    assert containers.surrounds(container.id, inside)
-    assert not containers.surrounds(other.id, inside)
+    assert containers.hosts_this_process(container.id, inside)
+    assert not containers.hosts_this_process(other.id, inside)
     # that of dockerd, around them all
-    assert not containers.surrounds(container.id, engine.proc(1) / "mountinfo")
+    assert not containers.hosts_this_process(container.id, engine.proc(1) / "mountinfo")
 
 
 def test_a_foreign_pause_is_in_the_way(engine: DockerEngine, state: Path) -> None:
@@ -196,7 +196,10 @@ def test_a_remembered_container_that_has_exited_is_started(engine: DockerEngine,
     exited_nodes.remember(state, web := Target("web", (node,)))
     container.kill()
     until(lambda: exited_nodes.is_down(node))
-    assert (len(list(_exited_nodes.start(state, web, lambda: None))), status(container)) == (1, "running")
+    assert (len(list(_exited_nodes.start_exited(state, web, lambda: None))), status(container)) == (
+        1,
+        "running",
+    )
 
 
 def test_what_the_restart_policy_did_meanwhile_is_told(engine: DockerEngine) -> None:
@@ -524,7 +527,7 @@ def test_the_engine_ends_a_kill_early_unless_the_container_is_kept_down(
         stop_signal="QUIT",
         restart_policy={"Name": "always"},
     )
-    until(lambda: containers.heeds(engine.api, container.attrs, signal.SIGTERM))
+    until(lambda: containers.reacts_to_signal(engine.api, container.attrs, signal.SIGTERM))
     window = on_web(state, engine, {"kill": {"signal": "TERM", "keep_down": keep_down}}, length)
     assert ("ended after" in window.text) != keep_down
     assert (window.state, window.untested, status(container)) == ("clean", "", "running")
@@ -582,7 +585,7 @@ def test_a_halted_engine_is_told_in_words_and_healed_later(
     for name in ("READ_TIMEOUT", "ACT_TIMEOUT"):
         monkeypatch.setattr(docker, name, 0.3)
         monkeypatch.setattr(containers, name, 0.3)
-    monkeypatch.setattr(containers, "_told", {})
+    monkeypatch.setattr(containers, "_info_cache", {})
     os.kill(engine.pid, signal.SIGSTOP)
     try:
         why = driver_of(engine, "web-1").why_not_inject(NODE)

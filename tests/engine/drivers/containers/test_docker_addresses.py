@@ -56,15 +56,18 @@ def test_the_variables_and_the_current_context_count_in_dockers_order(
 def test_settings_without_a_context_leave_the_usual_socket(home: Path, text: str) -> None:
     (home / ".docker").mkdir()
     (home / ".docker/config.json").write_text(text)
-    assert addresses.Engine().resolved().context == ""
+    assert addresses.Engine().resolve_context().context == ""
 
 
 def test_the_certificates_of_a_context_go_to_its_address_alone(home: Path) -> None:
     (files := add_context(home, "lab", "tcp://lab.test:2376")).mkdir(parents=True)
     for name in ("ca", "cert", "key"):
         (files / f"{name}.pem").touch()
-    assert engine._way("tcp://lab.test:2376")["tls"].cert == (str(files / "cert.pem"), str(files / "key.pem"))
-    assert not engine._way("tcp://other.test:2376")["tls"]
+    assert engine._connection_arguments("tcp://lab.test:2376")["tls"].cert == (
+        str(files / "cert.pem"),
+        str(files / "key.pem"),
+    )
+    assert not engine._connection_arguments("tcp://other.test:2376")["tls"]
 
 
 @pytest.mark.parametrize(
@@ -92,7 +95,9 @@ def test_podman_of_macos_is_found_although_no_temporary_folder_is_writable(
 
 def test_a_socket_that_the_user_may_not_open_has_its_own_remedy(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(engine.shutil, "which", lambda name: f"/usr/bin/{name}")
-    error = str(engine._silent(engine.USUAL, OSError("PermissionError(13, 'Permission denied')")))
+    error = str(
+        engine._build_unreachable_error(engine.USUAL, OSError("PermissionError(13, 'Permission denied')"))
+    )
     assert "Add this user to the group docker" in error
     assert "start podman.socket" in error
     assert "Start it" not in error
@@ -100,9 +105,9 @@ def test_a_socket_that_the_user_may_not_open_has_its_own_remedy(monkeypatch: pyt
 
 def test_podman_limits_the_processor_although_it_denies_that(monkeypatch: pytest.MonkeyPatch) -> None:
     info = {"CpuCfsQuota": False, "MemoryLimit": True, "CgroupVersion": "2"}
-    monkeypatch.setattr(engine, "about", lambda url: (info, ""))
-    limits.refuse_missing("unix:///podman.sock", {}, 0.5, 1 << 30)
+    monkeypatch.setattr(engine, "cached_info", lambda url: (info, ""))
+    limits.check_controllers("unix:///podman.sock", {}, 0.5, 1 << 30)
     info["CgroupVersion"] = "1"
-    limits.refuse_missing("unix:///podman.sock", {"cpu": {}}, 0.5, None)
+    limits.check_controllers("unix:///podman.sock", {"cpu": {}}, 0.5, None)
     with pytest.raises(Refused, match="no control group for computing time"):
-        limits.refuse_missing("unix:///podman.sock", {}, 0.5, None)
+        limits.check_controllers("unix:///podman.sock", {}, 0.5, None)

@@ -12,7 +12,7 @@ import psutil
 import pytest
 
 from engine import ROOT, drivers, undo
-from engine.drivers.docker.policy import _is_due
+from engine.drivers.docker.policy import _should_policy_restart
 from engine.errors import Refused
 from engine.faults import REGISTRY as FAULTS
 from engine.host.control_groups import group_limits
@@ -116,7 +116,12 @@ def test_a_container_out_of_reach_is_started_as_by_its_policy(
 )
 def test_a_policy_starts_only_what_it_covers(policy: Any, code: int, restarts: int, due: bool) -> None:
     ended = {"Running": False, "ExitCode": code}
-    assert _is_due({"State": ended, "HostConfig": {"RestartPolicy": policy}, "RestartCount": restarts}) == due
+    assert (
+        _should_policy_restart(
+            {"State": ended, "HostConfig": {"RestartPolicy": policy}, "RestartCount": restarts}
+        )
+        == due
+    )
 
 
 @pytest.mark.parametrize("shell", [True, False])

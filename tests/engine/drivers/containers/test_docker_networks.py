@@ -21,13 +21,15 @@ def test_a_chosen_setting_is_restored_and_verified(
 ) -> None:
     before, asked = list(networks._endpoints(container(**chosen)).values()), []
     monkeypatch.setattr(engine, "connect_network", lambda api, id, network, settings: asked.append(settings))
-    networks.join(None, {"Id": "web", "NetworkSettings": {"Networks": {}}}, before)
+    networks.reconnect_all(None, {"Id": "web", "NetworkSettings": {"Networks": {}}}, before)
     assert asked == [chosen]
-    assert networks.missing(container(), before) == ["front"]
-    assert networks.missing(container(**chosen), before) == []
+    assert networks.unrestored_networks(container(), before) == ["front"]
+    assert networks.unrestored_networks(container(**chosen), before) == []
 
 
 def test_a_record_of_an_earlier_release_is_still_verified() -> None:
     (before,) = networks._endpoints(container()).values()
     del before["priority"], before["mac"]
-    assert networks.missing(container(GwPriority=5, MacAddress="02:00:00:00:00:07"), [before]) == []
+    assert (
+        networks.unrestored_networks(container(GwPriority=5, MacAddress="02:00:00:00:00:07"), [before]) == []
+    )

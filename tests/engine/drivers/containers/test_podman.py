@@ -15,7 +15,7 @@ ID = "c0ffee" * 10
 def test_the_program_is_found_among_the_pids_of_the_container(rows: list[str]) -> None:
     api = SimpleNamespace(top=lambda id, ps_args: {"Processes": [row.split() for row in rows]})
     attrs = {"Id": ID, "State": {"Pid": 4711}, "HostConfig": {"PidMode": "private"}}
-    assert containers.program(api, attrs, "postgres") == "postgres"
+    assert containers.main_program_name(api, attrs, "postgres") == "postgres"
 
 
 def test_the_group_of_the_monitor_is_not_throttled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -23,7 +23,7 @@ def test_the_group_of_the_monitor_is_not_throttled(tmp_path: Path, monkeypatch: 
     for group in (tmp_path / f"libpod-conmon-{ID}.scope", own):  # the monitor is found first
         group.mkdir(parents=True)
         (group / "cpu.max").write_text("max 100000")
-    monkeypatch.setattr(hierarchies, "mounted", lambda: [SimpleNamespace(at=tmp_path)])
+    monkeypatch.setattr(hierarchies, "mounted_hierarchies", lambda: [SimpleNamespace(at=tmp_path)])
     assert group_limits.capture(group_limits.name_of(ID, 0))["cpu"]["file"] == str(own / "cpu.max")
     monkeypatch.setattr(hierarchies, "read", lambda file: f"0::/machine.slice/{own.name}/container")
     assert group_limits.name_of(ID, 4711) == own.name
@@ -33,4 +33,4 @@ def test_a_server_under_a_manager_is_not_the_program_of_its_container() -> None:
     rows = ["1 0 dumb-init", "2 1 patroni", "3 2 postgres"]
     api = SimpleNamespace(top=lambda id, ps_args: {"Processes": [row.split() for row in rows]})
     attrs = {"Id": ID, "State": {"Pid": 4711}, "HostConfig": {"PidMode": "private"}}
-    assert containers.program(api, attrs, "postgres") == "dumb-init"
+    assert containers.main_program_name(api, attrs, "postgres") == "dumb-init"

@@ -37,7 +37,7 @@ while True:
 
 
 def service(pid: int) -> Target:
-    until(lambda: networks.listening([pid], pid))
+    until(lambda: networks.listening_ports([pid], pid))
     return Target("web", (Node("n1", f"127.0.0.1:{PORT}", "", "process", {"pid": pid}),))
 
 
@@ -54,7 +54,7 @@ def fetch(target: Target, size: int, timeout: float = 30) -> tuple[bytes, float]
 def shared(monkeypatch: pytest.MonkeyPatch) -> Iterator[Target]:
     """A process in a network that counts as its host's."""
     need_networks()
-    monkeypatch.setattr(networks, "is_hosts", lambda namespace: True)
+    monkeypatch.setattr(networks, "is_host_namespace", lambda namespace: True)
     with network(1) as net:
         yield service(net.start(net.spaces[0], sys.executable, "-c", SENDS).pid)
 
@@ -115,7 +115,7 @@ def test_netem_is_chosen_only_where_nothing_else_injects_the_same_fault(
 
 def test_netem_and_the_lab_hold_back_the_share_of_reorder_for_its_delay() -> None:
     how = Reorder(share=0.2, delay=0.05).packets()
-    options = shaping._netem(how)
+    options = shaping._netem_options(how)
     assert (options["delay"], options["prob_reorder"]) == (50_000, 80)
     now = time.monotonic_ns() + 10**10
     [(due, _)] = read({**how, "reorder": 1.0}).carrier()(now, bytes(60))

@@ -131,7 +131,7 @@ def test_a_network_that_is_gone_took_its_rules_along(state: Path) -> None:
     need_networks()
     with network(1) as small:
         victim = small.start(small.spaces[0], "sleep", "600")
-        until(lambda: networks.elsewhere(victim.pid))
+        until(lambda: networks.is_in_other_network(victim.pid))
         node = Node("n1", "10.77.0.1:80", control="process", control_params={"pid": victim.pid})
         records = inject(state, Target("one", (node,)), Partition(nodes=["n1"], between="all"))
     [healed] = undo.heal_all(state)
@@ -184,7 +184,9 @@ def test_a_partition_of_etcd_in_namespaces_elects_another_leader(net: Network, t
         "recovery": {"timeout": "60s", "stable": "1s"},
     }
     (tmp_path / "experiment.yaml").write_text(json.dumps(document))
-    until(lambda: all(networks.listening([server.pid], server.pid) == [2379, 2380] for server in servers))
+    until(
+        lambda: all(networks.listening_ports([server.pid], server.pid) == [2379, 2380] for server in servers)
+    )
     try:
         subprocess.run(
             entering(

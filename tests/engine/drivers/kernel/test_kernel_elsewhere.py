@@ -249,7 +249,7 @@ def by_ssh(sshd: Sshd, state: Path) -> Iterator[tuple[list[Space], Target]]:
     python.chmod(0o755)
     with network(3) as net:
         sleepers = [net.start(space, "sleep", "600") for space in net.spaces]
-        until(lambda: all(networks.elsewhere(sleeper.pid) for sleeper in sleepers))
+        until(lambda: all(networks.is_in_other_network(sleeper.pid) for sleeper in sleepers))
         nodes = tuple(
             Node(
                 space.name,

@@ -84,7 +84,7 @@ def test_peers_are_cut_off_and_clients_are_not_until_the_rollback_after_a_kill_o
     one.process.wait()
     assert two.do("stream.recv(5)") == "TimeoutError"
 
-    [carrier] = actor.running(record.id)
+    [carrier] = actor.find_processes(record.id)
     carrier.kill()
     until(lambda: not undo.effect(record).holds)
     assert client.reaches(2)
@@ -116,7 +116,7 @@ def test_one_direction_is_blocked_alone_and_the_rollback_ends_the_actor(host: Ne
         member.do("stream.send(b'x')")
     assert [member.do("stream.recv(1)") for member in (two, one)] == ["TimeoutError", "b'x'"]
     undo.heal_all(state)
-    assert not actor.left(record.id)
+    assert not actor.describe_processes(record.id)
     assert one.reaches(2)
 
 

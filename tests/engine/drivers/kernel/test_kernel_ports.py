@@ -35,7 +35,9 @@ while True:
 def members(net: Network) -> Target:
     """A server of each at 2379, where clients come, and 2380, where the others do."""
     started = [net.start(space, sys.executable, "-c", SERVE) for space in net.spaces]
-    until(lambda: all(networks.listening([server.pid], server.pid) == [2379, 2380] for server in started))
+    until(
+        lambda: all(networks.listening_ports([server.pid], server.pid) == [2379, 2380] for server in started)
+    )
     nodes = [
         Node(space.name, f"{space.address}:2379", control="process", control_params={"pid": server.pid})
         for space, server in zip(net.spaces, started, strict=True)
@@ -154,7 +156,7 @@ def test_a_port_that_keeps_the_host_reachable_is_refused(net: Network, members: 
     part = net.start(
         net.spaces[0], sys.executable, "-c", SERVE.replace("(2379, 2380)", "(6379,)"), env=environ
     )
-    until(lambda: networks.listening([part.pid], part.pid) == [6379])
+    until(lambda: networks.listening_ports([part.pid], part.pid) == [6379])
     try:
         with pytest.raises(
             Refused,

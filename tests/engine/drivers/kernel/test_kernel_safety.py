@@ -55,7 +55,7 @@ def test_a_device_of_ours_without_rules_is_swept(
     networks.inside(space.path, lambda: shaping.make("half", {"rate": 100_000.0}))
     sweeper = sweeping.Sweeper(state_id(state), lambda mark: False)
     until(lambda: sweeper.sweep() == ["half"])
-    assert networks.inside(space.path, lambda: shaping.left("half")) == []
+    assert networks.inside(space.path, lambda: shaping.describe_leftovers("half")) == []
 
 
 def test_what_was_made_for_another_state_directory_is_left_to_its_own_warden(
@@ -74,7 +74,7 @@ def test_what_was_made_for_another_state_directory_is_left_to_its_own_warden(
         return rules | {
             f"device of {name}"
             for name, space in devices.items()
-            if networks.inside(space.path, lambda name=name: shaping.left(f"half_{name}"))
+            if networks.inside(space.path, lambda name=name: shaping.describe_leftovers(f"half_{name}"))
         }
 
     assert left() == {"one", "two", "device of one", "device of two"}
@@ -127,7 +127,7 @@ def test_ports_that_keep_the_host_reachable_are_never_cut(net: Network, three: T
     space = net.spaces[0]
     environ = {**os.environ, "CHAOSBOARD_PART": "broker"}
     part = net.start(space, sys.executable, "-c", SERVE.replace("80", "6379"), env=environ)
-    until(lambda: networks.listening([part.pid], part.pid) == [6379])
+    until(lambda: networks.listening_ports([part.pid], part.pid) == [6379])
     inject(state, three, Partition(nodes=["n1"], between="all"))
     try:
         assert not reaches(net.hub, space, within=0.1)

@@ -69,12 +69,12 @@ def test_a_table_that_another_fault_makes_meanwhile_is_not_foreign(net, tmp_path
     listed, place = nft.nft_tables.with_sets, net.spaces[0].path
 
     def with_a_new_table():
-        nft.order(nft._table("inet", "sibling", nft.lease(1)))
+        nft.order(nft._table_definition("inet", "sibling", nft.lease(1)))
         return listed()
 
     monkeypatch.setattr(nft.nft_tables, "with_sets", with_a_new_table)
-    monkeypatch.setattr(nft, "_crashes", lambda *_: True)
+    monkeypatch.setattr(nft, "_does_library_crash", lambda *_: True)
     try:
-        assert networks.inside(place, nft._unreadable) == set()
+        assert networks.inside(place, nft._unreadable_tables) == set()
     finally:
         networks.inside(place, lambda: nft.drop("sibling"))

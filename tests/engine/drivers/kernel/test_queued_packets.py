@@ -69,7 +69,7 @@ def hosts() -> Iterator[Hosts]:
 
         def start(name: str, space: Space, host: str, port: int) -> Node:
             pid = net.start(space, sys.executable, "-I", time_server.__file__, str(port)).pid
-            until(lambda: networks.listening([pid], pid))
+            until(lambda: networks.listening_ports([pid], pid))
             return Node(name, f"{host}:{port}", "", "process", {"pid": pid})
 
         shared, own = net.spaces
@@ -228,7 +228,7 @@ def test_the_delay_ends_when_runner_and_warden_are_killed(
         runner = hosts.net.start(hosts.shared, *engine, "run", str(file), "--state", str(state), cwd=ROOT)
         (record,) = until(lambda: [record for record in undo.records(state) if record.state == "active"])
         assert_delays(lambda: legs(pooled), (1, 1))
-        (process,) = actor.running(record.id)
+        (process,) = actor.find_processes(record.id)
         runner.kill()
         for warden in warden_processes(state):
             warden.kill()
@@ -244,4 +244,4 @@ def test_the_delay_ends_when_runner_and_warden_are_killed(
         assert_delays(lambda: legs(pooled), (0, 0))
     assert not warden_processes(state)
     assert [healed.state for healed in undo.heal_all(state)] == ["clean"]
-    assert (networks.inside(hosts.shared.path, nft.marks), actor.left(record.id)) == ({}, [])
+    assert (networks.inside(hosts.shared.path, nft.marks), actor.describe_processes(record.id)) == ({}, [])

@@ -473,8 +473,8 @@ def test_a_policy_that_allows_something_stands_in_the_way(cluster: Cluster, db: 
 )
 def test_a_selector_picks_as_the_cluster_does(operator: str, values: list[str], holds: bool) -> None:
     expression = {"key": "app", "operator": operator, "values": values}
-    assert pods.picks({"matchExpressions": [expression]}, {"app": "db"}) is holds
-    assert pods.picks({"matchLabels": {"app": "x"}}, {"app": "db"}) is False
+    assert pods.matches_labels({"matchExpressions": [expression]}, {"app": "db"}) is holds
+    assert pods.matches_labels({"matchLabels": {"app": "x"}}, {"app": "db"}) is False
     if operator != "Odd":
         pods_there = {"metadata": {"labels": {"app": "db"}}}
         from tests.support.kubernetes.api import chosen
@@ -524,12 +524,12 @@ def test_a_container_that_ran_out_of_memory_is_told() -> None:
         "metadata": {"uid": "u1", "name": "db-0"},
         "status": {"containerStatuses": [{"restartCount": 1, "lastState": ended}]},
     }
-    assert pods.life(pod, "u1 0") == drivers.Life("u1 1", "out of memory, exit code 137")
-    (end,) = pods.life(pod, "u1 0").exits
+    assert pods.read_life(pod, "u1 0") == drivers.Life("u1 1", "out of memory, exit code 137")
+    (end,) = pods.read_life(pod, "u1 0").exits
     assert (end.life, end.status, end.out_of_memory) == ("u1 0", 137, True)
-    assert pods.life(pod, "u1 1").exits == ()
+    assert pods.read_life(pod, "u1 1").exits == ()
     pod["status"]["containerStatuses"][0]["state"] = {"waiting": {"reason": "CrashLoopBackOff"}}
-    assert [end.life for end in pods.life(pod, "u1 1").exits] == ["u1 1"]
+    assert [end.life for end in pods.read_life(pod, "u1 1").exits] == ["u1 1"]
 
 
 def test_a_policy_whose_answer_was_lost_is_ours(server: Server, cluster: Cluster, db: Kubernetes) -> None:

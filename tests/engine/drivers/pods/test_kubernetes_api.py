@@ -157,7 +157,7 @@ def test_a_run_waits_longer_than_a_page(
     server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(wire, "QUICK_TIMEOUTS", (1e-9, 1e-9))
-    with in_run.running():
+    with in_run.mark_running():
         api = Api(server.kubeconfig(tmp_path / "config"), quick=True)
     server.trouble("GET", "/pods", times=2, code=503)
     api.every(PODS)

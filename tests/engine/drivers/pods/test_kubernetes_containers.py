@@ -47,15 +47,15 @@ PROBED = {"name": "api", "readinessProbe": {"httpGet": {"port": 80}}}
 )
 def test_the_application_is_told_from_its_sidecars(listed: list[Json], default: str, expected: str) -> None:
     pod = {"metadata": {"annotations": {containers.DEFAULT: default}}, "spec": {"containers": listed}}
-    assert containers.application(pod, port=80) == expected
+    assert containers.target_container(pod, port=80) == expected
 
 
 def test_a_native_sidecar_is_hit_only_by_its_name() -> None:
     starters = [{"name": "migrate"}, {**container("proxy", 80), "restartPolicy": "Always"}]
     pod = {"metadata": {"name": "p"}, "spec": {"initContainers": starters, "containers": [container("app")]}}
-    assert [containers.application(pod, named, 80) for named in ("", "proxy")] == ["app", "proxy"]
+    assert [containers.target_container(pod, named, 80) for named in ("", "proxy")] == ["app", "proxy"]
     with pytest.raises(Refused, match="has no container migrate, only app and proxy"):
-        containers.application(pod, "migrate")
+        containers.target_container(pod, "migrate")
 
 
 @pytest.fixture

@@ -305,7 +305,7 @@ def test_a_frozen_pod_goes_on_by_itself_when_the_agent_dies(
     record = held(tmp_path / "board", params, "pause", Pause())
     client.send(b"b")
     assert select.select([client], [], [], 0.3)[0] == []
-    (holder,) = actor.running(record.id)
+    (holder,) = actor.find_processes(record.id)
     holder.kill()
     assert client.recv(1) == b"b"
     assert undo.heal(tmp_path / "board", record.id).state == "clean"

@@ -14,7 +14,7 @@ from engine.drivers.process import Process
 from engine.errors import Refused
 from engine.host import actor
 from engine.host.restarting import successors
-from engine.inspection.sources.processes import _found_by
+from engine.inspection.sources.processes import _process_driver_parameters
 from engine.run.preparation import exited_nodes as _exited_nodes
 from engine.target import Node
 from engine.undo.restarts import exited_nodes
@@ -80,12 +80,12 @@ def test_what_pm2_starts_is_held_until_the_rollback(pm2: Pm2, state: Path, setti
 def test_an_app_that_has_exited_is_started_by_pm2_and_found_by_its_pid_file(pm2: Pm2, state: Path) -> None:
     app = pm2.start("shop", autorestart=False)
     (pid,) = app.copies()
-    found_by = _found_by(pid, "shop.js")
+    found_by = _process_driver_parameters(pid, "shop.js")
     assert found_by == {"pid_file": app.listed()[0]["pm2_env"]["pm_pid_path"]}
     exited_nodes.remember(state, shop := one_process(app.port, **found_by))
     os.kill(pid, signal.SIGKILL)
     until(lambda: app.listed()[0]["pm2_env"]["status"] != "online")
-    (note,) = _exited_nodes.start(state, shop, lambda: None)
+    (note,) = _exited_nodes.start_exited(state, shop, lambda: None)
     assert "started by pm2 at chaosboard's request" in note
     until(app.runs_once)
 
@@ -118,7 +118,7 @@ def test_a_held_app_goes_on_when_what_holds_it_is_killed(pm2: Pm2, state: Path) 
         return False
 
     until(is_held)
-    (keeper,) = actor.left(kill.record.id)
+    (keeper,) = actor.describe_processes(kill.record.id)
     os.kill(int(keeper.split()[1]), signal.SIGKILL)
     until(app.runs_once)
 

@@ -157,7 +157,7 @@ def test_one_that_was_started_by_who_died_before_he_wrote_it_down_is_no_reason_f
 
     driver.start(napper.node, captured)
 
-    assert processes.matching(f"time.sleep(60) {napper.port}") == [started["pid"]]
+    assert processes.find_by_command_line(f"time.sleep(60) {napper.port}") == [started["pid"]]
     assert driver.find(napper.node) == started["pid"]
 
 
@@ -276,7 +276,7 @@ def test_one_of_another_user_is_back_in_its_groups_with_its_mask() -> None:
     if why := cgroups.why_not_available():
         assert os.environ.get("CI") != "true", why
         pytest.skip(why)
-    place = hierarchies.place(os.getpid(), "memory")
+    place = hierarchies.group_directory(os.getpid(), "memory")
     assert place
     group = place / f"test-standing-{os.getpid()}"
     group.mkdir()
@@ -318,7 +318,7 @@ def test_a_process_is_known_in_the_moment_of_its_start() -> None:
 def test_a_pause_stops_the_oldest_child_last_also_after_children_that_are_new(monkeypatch):
     main, sender, backend, newest = ({"pid": pid, "started": pid} for pid in (1, 2, 3, 4))
     stopped = []
-    monkeypatch.setattr(processes, "grown", lambda _: [main, sender, backend, newest])
+    monkeypatch.setattr(processes, "current_family", lambda _: [main, sender, backend, newest])
     monkeypatch.setattr(processes, "send", lambda process, _: stopped.append(process["pid"]))
     Process(pid=4711).pause({"family": [main, sender, backend]})
     assert list(dict.fromkeys(stopped)) == [1, 4, 3, 2]

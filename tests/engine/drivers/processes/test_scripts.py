@@ -86,5 +86,5 @@ def test_a_script_that_starts_it_again_is_left_to_do_so(
     monkeypatch.setattr(successors, "RESTART_TIMEOUT", 60.0)
     port, shell = start("sh", script)
     healed = injected(state, one_process(port), "one", "kill").roll_back()
-    (pid,) = processes.matching(f"http.server {port}")
+    (pid,) = processes.find_by_command_line(f"http.server {port}")
     assert (healed.own_wait, shell in processes.ancestors(pid)) == (0, True)

@@ -84,7 +84,7 @@ class Supervised:
     def pids(self) -> list[int]:
         """Of all copies of the server."""
         listening = ports.sockets("self", ports.TCP)
-        copies = processes.matching(f"serve.py {self.port}")
+        copies = processes.find_by_command_line(f"serve.py {self.port}")
         return [pid for pid in copies if self.port in ports.held_by([pid], listening)]
 
     def listeners(self) -> set[int]:
@@ -93,7 +93,9 @@ class Supervised:
     def end(self) -> None:
         self.supervisor.kill()
         self.supervisor.wait()
-        for pid in processes.matching(f"serve.py {self.port}"):  # also one that does not listen yet
+        for pid in processes.find_by_command_line(
+            f"serve.py {self.port}"
+        ):  # also one that does not listen yet
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
 
@@ -191,7 +193,7 @@ def test_a_pause_that_a_restart_ends_was_not_tested(supervised: Supervised, stat
 
     window = performed(state, driver, {"pause": {}}, "60s", address, end)
     assert (window.state, "ended after" in window.untested) == ("clean", True)
-    until(lambda: turns.extend(watch.turns()) or "started" in "".join(turn.text for turn in turns))
+    until(lambda: turns.extend(watch.take_notes()) or "started" in "".join(turn.text for turn in turns))
     watch.close()
 
 
@@ -223,8 +225,8 @@ def test_one_that_is_kept_down_runs_again_when_all_that_kept_it_down_is_killed(
         assert injector.stdout
         mark = injector.stdout.readline().strip()
         until(lambda: not supervised.pids())
-        keepers = [int(words.split()[1]) for words in actor.left(mark)]
-        watcher = processes.matching(f"engine.undo.warden --state {state}")
+        keepers = [int(words.split()[1]) for words in actor.describe_processes(mark)]
+        watcher = processes.find_by_command_line(f"engine.undo.warden --state {state}")
         assert (len(keepers), len(watcher)) == (1, 1)
         for pid in (*watcher, injector.pid, *keepers):
             os.kill(pid, signal.SIGKILL)

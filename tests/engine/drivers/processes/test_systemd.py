@@ -77,7 +77,7 @@ from engine.undo.restarts import exited_nodes
 web = Target.from_dict({"name": "web", "nodes": [{"name": "one", "driver": {"systemd": {"unit": "web"}}}]})
 exited_nodes.remember(Path(sys.argv[1]), web)
 subprocess.run(["systemctl", "stop", "web"], check=True)
-print(*_exited_nodes.start(Path(sys.argv[1]), web, lambda: None))
+print(*_exited_nodes.start_exited(Path(sys.argv[1]), web, lambda: None))
 """
 
 
@@ -259,7 +259,7 @@ def test_a_host_without_systemd_says_so(monkeypatch: pytest.MonkeyPatch) -> None
     ],
 )
 def test_a_quota_is_written_as_it_was_shown(shown: str, written: str) -> None:
-    assert systemctl.quota(shown) == written
+    assert systemctl.to_cpu_quota(shown) == written
 
 
 @ONE

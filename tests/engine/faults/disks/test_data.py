@@ -144,7 +144,7 @@ def test_bits_are_flipped_and_the_old_files_come_back(store: Store, state: Path)
     record = begin(state, store, fault, "corrupt-files")
     until(store.serves)
     damaged = backups.manifest(store.directory)
-    assert backups.differing(before, damaged) == ["log"]
+    assert backups.changed_paths(before, damaged) == ["log"]
     assert damaged["log"][:4] == before["log"][:4], "as a bad disk: the time of change is the old one"
     old, new = (store.directory.parent / "snapshot").read_bytes(), (store.directory / "log").read_bytes()
     assert sum((a ^ b).bit_count() for a, b in zip(old, new, strict=True)) == 10
@@ -266,7 +266,7 @@ def test_a_full_disk_refuses_what_is_too_much_and_keeps_what_was_written(store: 
     fault = FullDisk(directory=str(store.directory), spare=8192, **QUICK)
     record = begin(state, store, fault, "full-disk")
     until(store.serves)
-    assert memory_disks.ours(record.id)
+    assert memory_disks.mount_points_of(record.id)
     assert store.say(b"little") == "ok"
     said = [store.say(b"x" * 4096) for _ in range(4)]
     assert said[0] == "ok"
@@ -276,11 +276,11 @@ def test_a_full_disk_refuses_what_is_too_much_and_keeps_what_was_written(store: 
     healed = undo.heal(state, record.id)
 
     assert (healed.state, healed.text.partition(", ")[2]) == ("clean", "on its own disk")
-    assert memory_disks.ours(record.id) == []
+    assert memory_disks.mount_points_of(record.id) == []
     whole(store)
     assert (store.directory / "heard").read_bytes() == heard
     after = backups.manifest(store.directory)
-    assert backups.differing(before, after) == [".", "heard"]
+    assert backups.changed_paths(before, after) == [".", "heard"]
     assert after["."][:3] == before["."][:3]
 
 
@@ -368,7 +368,7 @@ def test_whoever_is_killed_at_whatever_instant_the_node_gets_its_data_back(
         undo.heal(state, record.id)
         assert undo.record_of(state, record.id).state == "clean"
         whole(store)
-        assert memory_disks.ours(record.id) == []
+        assert memory_disks.mount_points_of(record.id) == []
         assert backups.manifest(store.directory) == before
 
 

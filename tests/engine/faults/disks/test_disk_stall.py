@@ -64,15 +64,19 @@ def test_the_disk_thaws_after_kill_9_of_the_run_the_warden_and_the_node(tmp_path
             write, node = blocked_write(scene), min(listeners(scene.port, anew=True))
             assert undo.effect(record).holds
             assert undo.read_back(record).gone is False
-            spared = actor.running(record.id) if survivor == "actor" else []
-            for pid in (run, node, *(each.pid for each in marked.marked(state) if each not in spared)):
+            spared = actor.find_processes(record.id) if survivor == "actor" else []
+            for pid in (
+                run,
+                node,
+                *(each.pid for each in marked.find_processes(state) if each not in spared),
+            ):
                 with suppress(ProcessLookupError):  # it has ended with the run
                     os.kill(pid, signal.SIGKILL)
         if not spared:
             until(lambda: not warden.watching(state))  # a killed process keeps its lock for a moment
             warden.ensure(state)
         until(lambda: write.poll() == 0)
-        until(lambda: not actor.left(record.id))
+        until(lambda: not actor.describe_processes(record.id))
         undo.heal_all(state)
         assert undo.records(state) == []
         assert scene.records() == ["earlier"]

@@ -71,7 +71,7 @@ def test_writes_without_a_sync_are_lost_and_earlier_data_is_not(tmp_path):
         assert 0 < effect.lost < effect.acknowledged
         assert effect.lost_span > 0
         assert power_result.explanation(result).startswith("The lost writes span")
-        assert "fsync" in remedies.for_run(result, "http", ["one"])[0].words
+        assert "fsync" in remedies.advise_on_run(result, "http", ["one"])[0].words
         assert scene.records()[0] == "earlier"
         assert len(scene.records()) > 1
         assert_is_home(scene)
@@ -102,7 +102,9 @@ def test_a_node_that_cannot_start_is_a_finding_and_gets_working_files(tmp_path):
             "one did not start after the power failure",
         )
         assert (result.faults[0].state, result.faults[0].restored) == ("clean", ("one",))
-        assert "which file the node could not read" in remedies.for_run(result, "http", ["one"])[0].words
+        assert (
+            "which file the node could not read" in remedies.advise_on_run(result, "http", ["one"])[0].words
+        )
         (saved,) = tmp_path.glob("data.after-power-failure-*")
         assert str(saved) in result.faults[0].text
         assert len((saved / "records").read_text().split()) > 1
@@ -133,7 +135,7 @@ def test_heal_finishes_the_rollback_after_kill_9_of_everything(tmp_path, state, 
             while not any(tmp_path.glob(f".data*/{moment}")):  # a pause might miss the moment
                 assert run.poll() is None
             os.killpg(run.pid, signal.SIGKILL)
-        marked.stop(marked.marked(state), grace=0)
+        marked.stop(marked.find_processes(state), grace=0)
         assert scene.beside()
         undo.heal_all(state)
         assert undo.records(state) == []

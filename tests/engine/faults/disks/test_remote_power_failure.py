@@ -96,7 +96,7 @@ def test_the_host_returns_the_files_by_itself_after_kill_9_during_the_fault(sshd
         with subprocess.Popen(command, cwd=ROOT, start_new_session=True) as run:
             until(lambda: run.poll() is not None or any(tmp_path.glob(".data*/off")))
             os.killpg(run.pid, signal.SIGKILL)
-        marked.stop(marked.marked(state), grace=0)
+        marked.stop(marked.find_processes(state), grace=0)
         assert scene.beside()
         for record in undo.records(there := sshd.home / "state"):
             store.write_lease(there, record.id, 0)  # saves the wait for its end
@@ -118,7 +118,7 @@ def test_the_plan_names_the_directory_and_the_refusals_of_the_host(sshd, tmp_pat
 def test_a_host_without_root_and_an_old_engine_get_their_remedy(sshd, tmp_path, monkeypatch):
     target = Target.from_dict(service(sshd, Scene(tmp_path, 1)))
     monkeypatch.setattr(Ssh, "exchange", lambda driver, message: dict(remote.answer(tmp_path, message)))
-    monkeypatch.setattr("engine.host.restarting.kernel_attributes.holds", lambda capability: False)
+    monkeypatch.setattr("engine.host.restarting.kernel_attributes.has_capability", lambda capability: False)
     with pytest.raises(Refused, match=r"needs root on the host of n0\. Allow sudo without a password on 127"):
         PowerFailure().rehearse(target)
     monkeypatch.delitem(remote._DO, "disks")

@@ -165,7 +165,7 @@ def clean(injector: Injector, place: Place) -> None:
     assert list((injector.state / "dns").iterdir()) == []
     for node in (place.asker, place.other):
         assert place.ask(node, "db.internal")[0] == FOUND
-        assert not mounts.carries(place.pid(node), injector.mark)
+        assert not mounts.has_marked_mount(place.pid(node), injector.mark)
 
 
 @pytest.mark.systems
@@ -176,7 +176,7 @@ def test_one_process_does_not_find_names_until_the_warden_heals(state: Path, hos
         assert host.ask(host.asker, "db.internal")[0] == "gaierror"
         assert host.ask(host.asker, "www.example")[0] == FOUND_TOO
         assert host.ask(host.other, "db.internal")[0] == FOUND
-        assert mounts.carries(host.pid(host.asker), injector.mark)
+        assert mounts.has_marked_mount(host.pid(host.asker), injector.mark)
         injector.kill()
         assert injector.healed().state == "clean"
         clean(injector, host)
@@ -316,7 +316,7 @@ def test_patterns_choose_names_whatever_their_case() -> None:
 
 def test_our_file_keeps_what_else_the_real_one_says() -> None:
     real = "# old\nnameserver 10.0.0.1\nsearch a b\nnameserver fe80::1%eth0\noptions ndots:2\n"
-    ours = resolver.ours(real, "127.70.1.1", "m")
+    ours = resolver.replace_servers(real, "127.70.1.1", "m")
     assert ours == "# chaosboard m\n# old\nsearch a b\noptions ndots:2\nnameserver 127.70.1.1\n"
     assert resolver.servers(real) == ["10.0.0.1", "fe80::1%eth0"]
     assert resolver.servers(None) == ["127.0.0.1"]
@@ -327,7 +327,7 @@ def test_links_are_followed_within_their_own_root(tmp_path: Path) -> None:
     (tmp_path / "run").mkdir()
     (tmp_path / "var").symlink_to("/run")
     (tmp_path / "etc" / "resolv.conf").symlink_to("../../var/./stub.conf")
-    assert mounts.within(str(tmp_path), "/etc/resolv.conf") == "/run/stub.conf"
+    assert mounts.resolve_in_root(str(tmp_path), "/etc/resolv.conf") == "/run/stub.conf"
 
 
 def test_what_it_does_is_said_in_a_line() -> None:

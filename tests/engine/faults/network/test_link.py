@@ -16,7 +16,7 @@ import pytest
 
 from chaosboard import ports
 from engine import faults
-from engine.drivers import offering
+from engine.drivers import drivers_offering
 from engine.drivers.link import Link
 from engine.experiment import Experiment
 from engine.faults.links.link_faults import LinkFault
@@ -100,7 +100,9 @@ def test_a_cut_link_is_an_outage_that_ends_with_it(folder: Path, upstream: int) 
 
 
 LINK_FAULTS = [
-    name for name, cls in faults.REGISTRY if issubclass(cls, LinkFault) and "link" in offering(cls.needs)
+    name
+    for name, cls in faults.REGISTRY
+    if issubclass(cls, LinkFault) and "link" in drivers_offering(cls.needs)
 ]
 
 

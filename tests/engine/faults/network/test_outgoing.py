@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from engine import faults, undo
-from engine.drivers.docker.reach import within_networks
+from engine.drivers.docker.reach import internal_addresses
 from engine.drivers.kubernetes import services as cluster_services
 from engine.errors import BadInput, Refused
 from engine.experiment import Experiment, destinations
@@ -48,15 +48,17 @@ def test_the_plan_names_caller_and_destination(kind: str) -> None:
 
 
 def test_a_service_stands_for_all_its_addresses() -> None:
-    (step,) = destinations.bound(experiment("latency", DB, to="db")).faults
-    assert step.addressed().destination == Destination("db", ("127.0.0.1:2", "127.0.0.1:3", "db:5432"))
+    (step,) = destinations.bind_services(experiment("latency", DB, to="db")).faults
+    assert step.fault_with_addresses().destination == Destination(
+        "db", ("127.0.0.1:2", "127.0.0.1:3", "db:5432")
+    )
 
 
 def test_an_unknown_service_is_a_problem_until_it_is_given() -> None:
     read = experiment("latency", to="db")
     with pytest.raises(BadInput, match=r"faults.0.latency.to: Unknown service 'db'"):
         plan(read, read.targets[0])
-    assert plan(destinations.bound(read, [Target.from_dict(DB)]), read.targets[0]).steps
+    assert plan(destinations.bind_services(read, [Target.from_dict(DB)]), read.targets[0]).steps
 
 
 @pytest.mark.parametrize(
@@ -78,7 +80,7 @@ def test_a_wrong_destination_names_the_remedy(kind: str, params: dict[str, str],
 def test_a_service_without_an_address_is_refused() -> None:
     (step,) = experiment("latency", to="mailer").faults
     with pytest.raises(Refused, match="Can't inject faults into calls to mailer: it has no address"):
-        replace(step, destination=Target("mailer", (Node("w1", ""),))).addressed()
+        replace(step, destination=Target("mailer", (Node("w1", ""),))).fault_with_addresses()
 
 
 @pytest.fixture
@@ -150,9 +152,9 @@ def test_faults_that_read_requests_need_consent_on_tls(
     kind: str, params: dict[str, str], refused: bool
 ) -> None:
     read = experiment(kind, {**DB, "connection": {"tls": True}}, **params)
-    assert not destinations.problems(read)  # the consent may come after the experiment is saved
-    (step,) = destinations.bound(read).faults
-    assert (step.uses_tls and "they use TLS" in step.addressed().why_not_encrypted()) == refused
+    assert not destinations.destination_problems(read)  # the consent may come after the experiment is saved
+    (step,) = destinations.bind_services(read).faults
+    assert (step.uses_tls and "they use TLS" in step.fault_with_addresses().why_not_encrypted()) == refused
 
 
 def test_a_pod_is_called_at_the_services_that_select_its_port() -> None:
@@ -179,9 +181,9 @@ def test_a_container_is_called_at_the_port_behind_the_published_one() -> None:
         "Ports": [{"Type": "tcp", "PrivatePort": 5432, "PublicPort": 15432}],
         "NetworkSettings": {"Networks": {"shop": {"IPAddress": "172.20.0.3"}}},
     }
-    assert within_networks(container, 15432) == ["172.20.0.3:5432"]
+    assert internal_addresses(container, 15432) == ["172.20.0.3:5432"]
 
 
 def test_doctor_says_that_the_kernel_needs_root(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(networks, "refusal", lambda: Refused("Run as root."))
-    assert next(iter(doctor.outgoing().values())) == "Run as root."
+    assert next(iter(doctor.examine_outgoing().values())) == "Run as root."

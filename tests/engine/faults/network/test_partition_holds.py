@@ -193,7 +193,7 @@ def test_on_a_host_of_its_own_the_managers_port_and_a_coordinator_on_ipv6_are_bl
     net: Network, state: Path, apart: list[Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     one, two = apart
-    monkeypatch.setattr(networks, "is_hosts", lambda namespace: True)
+    monkeypatch.setattr(networks, "is_host_namespace", lambda namespace: True)
     Program(net, net.spaces[0], ETCD)
     peer = Node(two.node.name, two.node.address)
     injected(state, Target("db", (one.node, peer)), "pg1", "partition", **CUT)
@@ -286,7 +286,7 @@ def test_a_partition_whose_actor_is_killed_has_leaked_however_late(
 ) -> None:
     with Running(state, service(*members)) as run:
         assert members[0].manager.is_cut_from(ETCD)
-        actor.running(run.window.records[0].id)[0].kill()
+        actor.find_processes(run.window.records[0].id)[0].kill()
         until(lambda: run.window.samplers[0].ended_after)
     assert (run.window.untested[:11], cause_of(run.window.untested)) == ("ended after", "leaked")
     assert (members[0].manager.reaches(ETCD), tables(net.hub)) == (True, "")

@@ -55,12 +55,12 @@ def test_it_is_started_again_in_its_own_network(
     fault: Fault, name: str, own_network: Network, state: Path
 ) -> None:
     node = node_of(own_network, state)
-    home, killed = networks.number(pid_of(node)), pid_of(node)
-    assert home != networks.number()
+    home, killed = networks.namespace_inode(pid_of(node)), pid_of(node)
+    assert home != networks.namespace_inode()
     hurt(state, node, fault, name)
     assert [healed.state for healed in undo.heal_all(state)] == ["clean"]
     assert pid_of(node) != killed
-    assert networks.number(pid_of(node)) == home
+    assert networks.namespace_inode(pid_of(node)) == home
     os.kill(pid_of(node), signal.SIGKILL)
 
 
@@ -78,7 +78,7 @@ def test_whoever_heals_from_another_network_starts_it_where_it_was(own_network: 
         [nsenter, f"--net={own_network.spaces[0].path}", sys.executable, "-m", "engine", "heal", "--all", "--state", str(state)],
         check=True, cwd=ROOT, capture_output=True,
     )  # fmt: skip
-    assert networks.number(pid_of(node)) == networks.number()
+    assert networks.namespace_inode(pid_of(node)) == networks.namespace_inode()
     os.kill(pid_of(node), signal.SIGKILL)
 
 
@@ -86,7 +86,9 @@ def test_a_network_that_would_be_gone_with_it_is_refused_and_nothing_is_killed(s
     need_networks()
     victim = subprocess.Popen(["unshare", "--net", "sleep", "600"], start_new_session=True)
     try:
-        until(lambda: networks.elsewhere(victim.pid) and psutil.Process(victim.pid).name() == "sleep")
+        until(
+            lambda: networks.is_in_other_network(victim.pid) and psutil.Process(victim.pid).name() == "sleep"
+        )
         node = Node("n1", "10.77.0.1:80", control="process", control_params={"pid": victim.pid})
         with pytest.raises(Refused, match="would delete its network namespace"):
             hurt(state, node, Kill(), "kill")
@@ -117,7 +119,7 @@ def test_it_is_not_started_in_another_network_that_got_the_number_of_its_own(
     killed = pid_of(node)
     record = hurt(state, node, Kill(), "kill")
     # The kernel reuses these numbers.
-    record.captured["network"] = networks.number(own_network.holders[0].pid)
+    record.captured["network"] = networks.namespace_inode(own_network.holders[0].pid)
     store.write(state, record)
     [healed] = undo.heal_all(state)
     assert (healed.state, pid_of(node)) == ("unverified", killed)

@@ -205,7 +205,7 @@ async def test_a_pass_without_its_id_is_neither_acknowledged_nor_partial(app: Ap
     await player.close()
 
     assert (app.orders, outcome.acknowledged) == ([MARKS.mark(1)], False)
-    assert effect_requirements.required(journey, "shop", player.sites) == [[], []]
+    assert effect_requirements.required_effects(journey, "shop", player.sites) == [[], []]
 
 
 @pytest.mark.parametrize(

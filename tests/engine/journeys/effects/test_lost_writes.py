@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from engine.formats.json_object import Json
-from engine.judge.journey_outcomes.journey_words import Fate, described, worst
+from engine.judge.journey_outcomes.journey_words import Fate, describe_writes, worst
 from engine.judge.result_parts.journey_result import EffectResult
 from engine.records.verdict import Verdict
 from tests.engine.journeys.test_judging import BASELINE, EVERY, S, between, judged
@@ -87,7 +87,7 @@ def test_a_backlog_is_no_loss(
     ],
 )
 def test_the_noun_comes_from_the_names(journey: str, effect: str, sentence: str) -> None:
-    writes = described(journey, EffectResult(effect, "once", Verdict.VIOLATED, "", 125, lost=1))
+    writes = describe_writes(journey, EffectResult(effect, "once", Verdict.VIOLATED, "", 125, lost=1))
     assert (writes.fate, writes.sentence) == (Fate.LOST, sentence)
 
 

@@ -46,7 +46,7 @@ def order(*effects):
 def test_an_effect_at_another_party_requires_the_own_store(charged, stored, required):
     sites = Sites([Target("shop", (Node("n1", "127.0.0.1:1"),), "http")], 1)
     assert (
-        effect_requirements.required(journeys.read(order(charged, stored).to_dict()), "shop", sites)
+        effect_requirements.required_effects(journeys.read(order(charged, stored).to_dict()), "shop", sites)
         == required
     )
 

@@ -10,8 +10,8 @@ from engine.judge.availability.recovery import (
     after_last_rollback,
     availability,
     measure_recovery,
+    measure_resumption,
     outages,
-    resumed,
 )
 
 MS = 1_000_000
@@ -128,7 +128,7 @@ def test_availability_is_the_share_of_good_readings(marks: str, share: float) ->
 
 
 def test_traffic_goes_again_at_the_first_good_answer_after_the_healing_began() -> None:
-    found = resumed(made("..xxxx...."), 150 * MS, 450 * MS)
+    found = measure_resumption(made("..xxxx...."), 150 * MS, 450 * MS)
     assert (found.stopped, found.at_ns) == (True, 601 * MS)
     assert found.uncertainty_ns == 101 * MS  # the look at 500 ms was not answered
 
@@ -137,27 +137,27 @@ def test_what_was_sent_while_it_was_cut_and_arrives_late_shows_it_too() -> None:
     late = made("..........")
     late.completed[2:6] = 630 * MS  # sent from 200 to 500 ms, held, and let go on at 630 ms
     late.completed[6] = 640 * MS
-    found = resumed(late, 150 * MS, 420 * MS)
+    found = measure_resumption(late, 150 * MS, 420 * MS)
     assert (found.at_ns, found.uncertainty_ns) == (630 * MS, 30 * MS)  # the look at 600 ms had no answer yet
 
 
 def test_traffic_that_never_went_again_has_no_time() -> None:
-    assert resumed(made("..xxxx"), 150 * MS, 450 * MS).at_ns is None
-    assert resumed(made("..xxxx"), 150 * MS, 450 * MS).stopped
+    assert measure_resumption(made("..xxxx"), 150 * MS, 450 * MS).at_ns is None
+    assert measure_resumption(made("..xxxx"), 150 * MS, 450 * MS).stopped
 
 
 @pytest.mark.parametrize("marks", ["..........", "..x.......", "..xx......"])
 def test_traffic_that_passed_when_the_healing_began_did_not_resume(marks: str) -> None:
-    found = resumed(made(marks), 150 * MS, 550 * MS)
+    found = measure_resumption(made(marks), 150 * MS, 550 * MS)
     assert (found.stopped, found.at_ns) == (False, None)
 
 
 def test_an_answer_that_takes_as_long_as_always_is_no_stop() -> None:
-    assert not resumed(made("..........", latency=60), 150 * MS, 530 * MS).stopped
+    assert not measure_resumption(made("..........", latency=60), 150 * MS, 530 * MS).stopped
 
 
 def test_nothing_is_known_of_traffic_at_which_nobody_looked() -> None:
-    assert not resumed(made(""), 150 * MS, 550 * MS).stopped
+    assert not measure_resumption(made(""), 150 * MS, 550 * MS).stopped
 
 
 def test_recovery_after_rollback_counts_from_the_last_one_that_overlaps_the_outage() -> None:

@@ -3,7 +3,7 @@
 import numpy as np
 
 from engine.judge.calls.call_log import CALL
-from engine.judge.calls.journey_calls import of_lone_passes, typical
+from engine.judge.calls.journey_calls import calls_per_lone_pass, typical
 
 MS = 1_000_000
 SECONDS = range(0, 10_000, 1000)
@@ -13,7 +13,7 @@ def counted(passes: list[tuple[int, int, int]], calls: list[int]) -> dict[int, l
     """Each pass has its start, its duration and its journey. Times are in ms."""
     rows = [(start * MS, took * MS, journey) for start, took, journey in passes]
     table = np.array(rows, [("scheduled", "i8"), ("latency", "i8"), ("probe", "i8")])
-    return of_lone_passes(np.array([(at * MS, at * MS, 0) for at in calls], CALL), table, 0, 10_000 * MS)
+    return calls_per_lone_pass(np.array([(at * MS, at * MS, 0) for at in calls], CALL), table, 0, 10_000 * MS)
 
 
 def test_calls_count_for_the_pass_that_was_open_and_those_of_a_health_check_for_none() -> None:

@@ -47,7 +47,7 @@ def meter(began, opened=(), until=70 * NS):
     ],
 )
 def test_the_calls_of_passes_that_fail_at_once_are_counted(status, meters, calls):
-    assert later_calls.at_end(recorded(status), meters, 0) == calls
+    assert later_calls.calls_per_pass_at_end(recorded(status), meters, 0) == calls
 
 
 @pytest.mark.parametrize(

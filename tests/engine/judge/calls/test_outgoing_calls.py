@@ -106,7 +106,7 @@ def record(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
             journeys=[SimpleNamespace(name=name) for name in ("order", "browse")[: 1 + beside]],
             passes_begun=lambda start, end: {"order": sum(start <= at < end for at in due)},
         )
-        (figures,), judgements = outgoing_calls.judged(run)
+        (figures,), judgements = outgoing_calls.judge_outgoing_calls(run)
         return figures, judgements, live
 
     return record

@@ -6,7 +6,7 @@ from unittest.mock import patch
 
 import pytest
 
-from engine.assessment.advice.remedies import for_run
+from engine.assessment.advice.remedies import advise_on_run
 from engine.history import arrow_writer
 from engine.judge import judge, recording
 from engine.judge.clusters.analysis import claims, summary_lines
@@ -239,7 +239,7 @@ def test_lost_writes_name_the_leader_that_acknowledged_them(tmp_path):
     scene = {"links": cut_from("n2", "n3"), "elected": 9, "is_lost": lambda at: 5 <= at < 10}
     result = judged(tmp_path, lambda at: "n1" if at < 10 else "n2", CUT, NODES, **scene)
     assert result.headline == "100 of 600 acknowledged writes were lost while the leader n1 was cut off"
-    assert "WAIT" in for_run(result, "redis", NODES)[0].words
+    assert "WAIT" in advise_on_run(result, "redis", NODES)[0].words
     assert key_figures(result)[0] == "Impact on users: no errors, but lost writes"
     assert result.cluster.lost_on == ("n1",)
     assert result.cluster.explanation.startswith("n1 kept accepting writes without its replicas")
@@ -251,7 +251,7 @@ def test_all_writes_of_a_stream_that_is_gone_are_lost(tmp_path, expect):
     assert 0 < result.operations.lost_span < result.duration
     assert (result.verdict, result.operations.lost) == ("violated", 100)
     assert result.headline == "The stream is gone, and all 100 acknowledged writes were lost"
-    assert "why the stream was deleted" in for_run(result, "nats", NODES)[0].words
+    assert "why the stream was deleted" in advise_on_run(result, "nats", NODES)[0].words
 
 
 def test_overwritten_writes_do_not_count_as_checked(tmp_path):
@@ -373,7 +373,7 @@ def test_an_abort_keeps_a_different_replica_and_asks_for_no_failover(tmp_path):
     result = judged(tmp_path, ending="aborted", replicas=replicas("differs", missing=2))
     assert result.verdict == "violated"
     assert [j.name for j in result.expectations if j.verdict == "violated"] == ["replicas"]
-    assert for_run(result, "nats", NODES)[0].words.startswith("Rebuild the data of n3")
+    assert advise_on_run(result, "nats", NODES)[0].words.startswith("Rebuild the data of n3")
 
 
 def test_the_nodes_that_got_no_operation_are_named(tmp_path):
@@ -405,7 +405,7 @@ def test_a_pause_after_the_rollback_is_not_told_as_one_during_the_fault(tmp_path
 
 def advice_of_redis(result, appendonly="yes"):
     settings = (SettingValue("", "appendonly", appendonly), SettingValue("", "appendfsync", "everysec"))
-    return for_run(replace(result, settings=settings), "redis", NODES)[0].words
+    return advise_on_run(replace(result, settings=settings), "redis", NODES)[0].words
 
 
 def test_writes_that_were_acknowledged_after_a_crash_are_not_blamed_on_it(tmp_path):

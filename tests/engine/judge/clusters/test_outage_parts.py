@@ -8,7 +8,7 @@ import pytest
 from engine.assessment.advice import lost_in_failover
 from engine.judge import judge
 from engine.judge.clusters.leadership import split_brain
-from engine.judge.clusters.single_leader import never_two
+from engine.judge.clusters.single_leader import judge_single_leader
 from engine.judge.recording import load
 from engine.judge.result import Recovery
 from engine.judge.users import key_figures, recovery_note, sentences, tiles
@@ -172,5 +172,5 @@ def test_two_leaders_are_a_detail_if_the_former_one_took_no_write(tmp_path, chan
     run = load(tmp_path)
     run = run if has_workload else replace(run, experiment=replace(run.experiment, workload=None))
     (split,) = split_brain(views)
-    (judgement,) = never_two(run, views, [replace(split, **change)])
+    (judgement,) = judge_single_leader(run, views, [replace(split, **change)])
     assert judgement.verdict == verdict

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from engine.judge.clusters.leadership import split_brain
-from engine.judge.clusters.single_leader import as_many_as_before, never_two
+from engine.judge.clusters.single_leader import judge_leaders_restored, judge_single_leader
 from engine.judge.recording import load
 from engine.judge.result import LeaderView
 from tests.support.records import released_runs
@@ -34,6 +34,6 @@ def test_a_restarted_primary_may_be_a_second_leader_until_its_demotion(
         LeaderView(first.injected_at + 1, "n2", "n2", reachable=True),
         LeaderView(first.injected_at + 1 + seconds, "n1", "n2", reachable=True),
     ]
-    (at_once,) = never_two(run, views, split_brain(views))
-    assert [at_once.verdict, as_many_as_before(run, views)[0].verdict] == verdicts
+    (at_once,) = judge_single_leader(run, views, split_brain(views))
+    assert [at_once.verdict, judge_leaders_restored(run, views)[0].verdict] == verdicts
     assert at_once.headline.startswith("Two leaders for ")

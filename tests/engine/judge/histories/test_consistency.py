@@ -3,7 +3,7 @@
 import pytest
 
 from engine.experiment import Experiment
-from engine.judge.histories.consistency import counting
+from engine.judge.histories.consistency import deciding_checkers
 
 
 def experiment(read_from: str, **expect: object) -> Experiment:
@@ -32,4 +32,4 @@ def experiment(read_from: str, **expect: object) -> Experiment:
 def test_reads_of_replicas_are_held_to_the_newest_value_only_where_that_is_expected(
     read_from: str, expect: dict[str, object], counts: bool
 ) -> None:
-    assert ("linearizable" in counting(experiment(read_from, **expect))) is counts
+    assert ("linearizable" in deciding_checkers(experiment(read_from, **expect))) is counts

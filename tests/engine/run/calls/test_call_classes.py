@@ -27,7 +27,7 @@ def in_order(*, last=(), avoid=(), tried=(), one_per_group=False):
         call |= {"protocol": "postgres", "faults": [REQUEST_LOST, RESPONSE_LOST]}
         more = {"group": group, "follows_write": follows_write, "was_tried": name in tried}
         calls.append(Traced(call, arrow, None, name, **more))
-    return [[(cell.traced.name, cell.fault) for cell in part] for part in cells.in_order([calls])]
+    return [[(cell.traced.name, cell.fault) for cell in part] for part in cells.order_cells([calls])]
 
 
 def test_commits_and_writes_come_first_and_the_rest_of_a_class_last():

@@ -3,7 +3,7 @@
 import pytest
 
 from engine.run.injection.call_sweep import ownership
-from engine.run.injection.call_sweep.relay import Clocks, align
+from engine.run.injection.call_sweep.relay import Clocks, align_clocks
 
 ARROW = "shop -> stock"
 
@@ -16,7 +16,7 @@ def own(seen, **idle):
     watched = {(ARROW, name): [exchange(name, at) for at in times] for name, times in idle.items()}
     return [
         (each["name"], each["began"])
-        for _, each in ownership.of_pass([(ARROW, e) for e in seen], watched, 0, 200)
+        for _, each in ownership.calls_of_pass([(ARROW, e) for e in seen], watched, 0, 200)
     ]
 
 
@@ -52,6 +52,6 @@ def test_the_calls_of_one_host_keep_their_order_although_its_clock_was_estimated
     shipment = {"began": 19, "ended": 21, "hit": 0, "clock": "db1", "lead": 999}
     elsewhere = {"began": 30, "ended": 31, "hit": 0, "clock": "db2", "lead": -7}
     calls = [charge, shipment, elsewhere, {"began": 40, "ended": 41, "hit": 0}]
-    align(calls)
+    align_clocks(calls)
     assert [(each["began"], each["ended"]) for each in calls] == [(11, 18), (19, 21), (30, 31), (40, 41)]
     assert not any(each["hit"] for each in calls)

@@ -166,7 +166,7 @@ def test_the_calls_are_undisturbed_after_a_kill_in_the_middle_of_the_tries(shop,
         assert len(marks) == 2
         assert marks <= set(nft.marks())
         command.send_signal(signal.SIGKILL)
-    until(lambda: marks.isdisjoint(nft.marks()) and not any(map(actor.left, marks)))
+    until(lambda: marks.isdisjoint(nft.marks()) and not any(map(actor.describe_processes, marks)))
     with httpx.Client(base_url=f"http://127.0.0.1:{shop}", trust_env=False) as client:
         token = until(lambda: (answer := client.post("/login")).is_success and answer.json()["token"])
         orders = [

@@ -25,7 +25,7 @@ def experiment(*states: dict[str, Any], **more: Any) -> Experiment:
 def prepared(defined: Experiment, target: Target, state: Path) -> runner._Run:
     options: Any = {"emit": print, "stop": str, "run_id": "r", "interventions": list, "watched": ()}
     with patch(
-        "engine.run.child_processes.check_cost.find", return_value=[]
+        "engine.run.child_processes.check_cost.find_expensive_checks", return_value=[]
     ):  # only the preflight may reach the server
         return runner._Run(defined, target, directory=state / "run", state=state, **options)
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.inspection.dependencies import served_url
 from engine.inspection.sources.processes import PORTS
 from engine.journeys.recording import front_page, survey
@@ -38,7 +38,9 @@ def to(location: str) -> Answer:
 
 @pytest.fixture
 def app(monkeypatch: pytest.MonkeyPatch) -> Iterator[Application]:
-    monkeypatch.setattr(served_url, "_endpoints", lambda host, port: [])  # to read all processes takes long
+    monkeypatch.setattr(
+        served_url, "_local_endpoints", lambda host, port: []
+    )  # to read all processes takes long
     with serving() as application:
         yield application
 
@@ -110,5 +112,5 @@ def test_a_management_port_of_the_same_process_is_asked_if_discovery_may(
 def test_a_login_page_is_no_blind_health_check(path: str, is_judged: bool) -> None:
     plan = shop_plan()
     plan = replace(plan, services=tuple(replace(each, health_page=path) for each in plan.services))
-    found = report(*assessed({"api -> db#down": Taken(failing=BOTH, blind=True)}, plan))
+    found = build_report(*assessed({"api -> db#down": Taken(failing=BOTH, blind=True)}, plan))
     assert ("blind-health-check" in [finding.kind for finding in found.findings]) == is_judged

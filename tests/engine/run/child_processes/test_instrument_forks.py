@@ -20,11 +20,11 @@ def prober(tmp_path: Path):
     yield lambda *fds: Child(
         "engine.run.child_processes.prober", None, tmp_path, tmp_path / "log", fds, may_fork=True
     )
-    marked.stop(marked.marked(tmp_path), grace=0)
+    marked.stop(marked.find_processes(tmp_path), grace=0)
 
 
 def servers(folder: Path) -> list[psutil.Process]:
-    return [p for p in marked.marked(folder) if p.environ()[state.PART] == fork_server.NAME]
+    return [p for p in marked.find_processes(folder) if p.environ()[state.PART] == fork_server.NAME]
 
 
 def test_forks_share_a_server_have_their_files_and_end_with_their_input(prober, tmp_path: Path) -> None:
@@ -50,6 +50,6 @@ def test_a_new_environment_or_a_dead_server_gets_a_new_server(prober, tmp_path: 
 
     (server,) = servers(tmp_path)
     server.kill()
-    until(lambda: not marked.alive(server))
+    until(lambda: not marked.is_alive(server))
     assert isinstance(prober().process, fork_server.Instrument)
     assert child.alive()

@@ -67,8 +67,8 @@ def replay(monkeypatch: pytest.MonkeyPatch, tries: list[Try]) -> None:
         assert step.key == tries[0].step
         return tries.pop(0)
 
-    monkeypatch.setattr(assess_command, "_plan", lambda *_, **__: small_plan())
-    monkeypatch.setattr(assess_command, "_run", run)
+    monkeypatch.setattr(assess_command, "_watch_calls_and_plan", lambda *_, **__: small_plan())
+    monkeypatch.setattr(assess_command, "_run_step", run)
 
 
 def test_a_dry_run_shows_the_plan_and_runs_nothing(folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -94,7 +94,7 @@ def test_a_dependency_is_killed_only_while_it_is_marked_as_stateless(
     assert assess("--dry-run", "--stateless", "meno") == 3
     assert "There is no service meno" in capsys.readouterr().err
 
-    monkeypatch.setattr(assess_command, "_run", Mock(side_effect=KeyboardInterrupt))
+    monkeypatch.setattr(assess_command, "_run_step", Mock(side_effect=KeyboardInterrupt))
     assess("--stateless", "memo", *only)
     assert "Kills nodes of memo." in capsys.readouterr().out
     assert assess("--resume") == 3
@@ -148,7 +148,9 @@ def test_the_option_or_else_the_file_says_whether_risks_fail(
     _, tries = driven(small_plan(), {f"{DB}#down": Taken(failing=BOTH, blind=True)})
     replay(monkeypatch, tries * 3)
     monkeypatch.setattr(
-        assess_command, "_plan", lambda _, options, **__: replace(small_plan(), fail_on=options.fail_on)
+        assess_command,
+        "_watch_calls_and_plan",
+        lambda _, options, **__: replace(small_plan(), fail_on=options.fail_on),
     )
     assert (assess(), assess("--resume", "--fail-on", "defects")) == (1, 0)
     (folder / "app.yaml").write_text(json.dumps({"targets": [SIMULATED], "fail_on": "defects"}))
@@ -268,14 +270,14 @@ def test_nodes_with_a_command_are_awaited(monkeypatch: pytest.MonkeyPatch) -> No
     monkeypatch.setattr(Process, "release", lambda _, node: released.append(node))
     monkeypatch.setattr(assess_file, "unreachable", lambda *_, **__: answers.pop(0))
     monkeypatch.setattr(assess_file, "START_PAUSE", 0)
-    with assess_file.prepared(services, links_only=False):
+    with assess_file.prepare_services(services, links_only=False):
         assert not answers
 
     answers.append([silent])
     monkeypatch.setattr(assess_file, "START_TIMEOUT", -1)
     with (
         pytest.raises(EngineError, match="web unreachable"),
-        assess_file.prepared(services, links_only=False),
+        assess_file.prepare_services(services, links_only=False),
     ):
         pass
     assert len(released) == 2
@@ -379,7 +381,7 @@ def test_the_short_plan_says_what_it_kills_and_changes(capsys: pytest.CaptureFix
 def test_the_whole_plan_says_each_warning_once(capsys: pytest.CaptureFixture[str]) -> None:
     plan = planned()
     steps = [replace(step, deletes_pods_of=("db",)) for step in plan.steps]
-    print_plan(replace(plan, steps=(*steps, *tipping.steps(steps, plan.journeys))))
+    print_plan(replace(plan, steps=(*steps, *tipping.plan_load_steps(steps, plan.journeys))))
     said = capsys.readouterr().out
     assert "Deletes and restarts nodes of db." in said
     assert "  Fails the disk writes of api, ads and model. A service" in said
@@ -394,7 +396,9 @@ def test_the_wait_for_a_restart_ends_with_the_finding(
 ) -> None:
     _, (broken, check, *_) = driven(small_plan(), STUCK)
     replay(monkeypatch, [broken, *[replace(check, result=REFUSED)] * 2])
-    monkeypatch.setattr(assess_command, "_plan", lambda *_, **__: replace(small_plan(), restarts=restarts))
+    monkeypatch.setattr(
+        assess_command, "_watch_calls_and_plan", lambda *_, **__: replace(small_plan(), restarts=restarts)
+    )
     assert assess("--wait", "0s") == 1
     said = capsys.readouterr()
     assert f"does not work after “{DB}”. Restart api." in said.out
@@ -438,7 +442,7 @@ def test_continue_runs_the_steps_that_were_left_out(
     _, tries = driven(whole)
     partial = replace(whole, steps=whole.steps[:1], full=FullPlan(whole.steps, (), whole.repairs))
     replay(monkeypatch, tries)
-    monkeypatch.setattr(assess_command, "_plan", lambda *_, **__: partial)
+    monkeypatch.setattr(assess_command, "_watch_calls_and_plan", lambda *_, **__: partial)
     assert (assess(), assess("--resume"), len(tries)) == (0, 0, 1)
     assert (assess("--continue"), tries) == (0, [])
     assert assess("--continue") == 3

@@ -7,7 +7,7 @@ import pytest
 
 from engine.assessment import Options, Plan, Try
 from engine.assessment.plans import planning
-from engine.assessment.reports.reporting import report
+from engine.assessment.reports.reporting import build_report
 from engine.assessment.runs.findings import findings_of
 from engine.assessment.runs.record import RunRecord
 from engine.assessment.signs import reading
@@ -41,14 +41,16 @@ def test_a_zone_fails_for_its_placement_and_passes_once_the_nodes_are_spread(
             return plan, [Try(plan.steps[0].key, "1", result)], experiment
 
         plan, tries, experiment = assess()
-        (finding,) = report(plan, tries).findings
+        (finding,) = build_report(plan, tries).findings
         assert finding.text.endswith("Zone a held both nodes of api.")
-        assert [test.verdict for test in report(plan, tries).tests] == ["violated"]
+        assert [test.verdict for test in build_report(plan, tries).tests] == ["violated"]
         as_experiment = RunRecord("1", tries[0].result, experiment, experiment.targets, "7")
         assert [each.key for each in findings_of(as_experiment)] == [finding.key]
 
         zones.zones["api2"] = "b"
         plan, tries, _ = assess()
-        assert [test.verdict for test in report(plan, tries).tests] == ["held"], report(plan, tries).tests
-        assert reading.passed(finding, plan, tries)
+        assert [test.verdict for test in build_report(plan, tries).tests] == ["held"], build_report(
+            plan, tries
+        ).tests
+        assert reading.is_finding_fixed(finding, plan, tries)
         end_warden(state)

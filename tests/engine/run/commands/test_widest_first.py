@@ -71,7 +71,7 @@ def test_held_calls_roll_back_after_a_kill_and_the_resumed_run_finds_each_missin
         marks = {path.stem for path in file.parent.glob("state/undo/*.json")}
         assert marks & set(nft.marks())
         command.send_signal(signal.SIGKILL)
-    until(lambda: marks.isdisjoint(nft.marks()) and not any(map(actor.left, marks)))
+    until(lambda: marks.isdisjoint(nft.marks()) and not any(map(actor.describe_processes, marks)))
 
     report, said = result(file, "--resume")
     assert {each["key"]: each["step"] for each in report["findings"]} == {

@@ -126,4 +126,7 @@ def test_a_node_that_has_just_stopped_is_failing_before_it_is_unwell(watched: Wa
     watched.looks(30, 31, 32, nodes=(1,))
     watched.complete(33)
     watched.now = FIRST + 3300 * MS
-    assert (watched.metrics.unwell(["n1", "n2"], 1.0), watched.metrics.failing(["n1", "n2"])) == ([], ["n1"])
+    assert (watched.metrics.unhealthy_nodes(["n1", "n2"], 1.0), watched.metrics.failing(["n1", "n2"])) == (
+        [],
+        ["n1"],
+    )

@@ -36,7 +36,7 @@ def test_the_page_and_the_report_of_a_run_show_the_same_figures(folder: Path) ->
     assert 0 < (result.recovery.availability or 0) < 1
     assert result.users
     intervals = [event.data for event in heard if event.kind == "interval"]
-    strip = statuses.of_probes(intervals, result.users.probes, result.faults[0].injected_at)
+    strip = statuses.spans_of_probes(intervals, result.users.probes, result.faults[0].injected_at)
     assert len({span.status for span in strip}) > 1
     assert json.loads(shown.stdout) == {
         "faults": [[fault.injected_at, fault.healing_at, fault.healed_at] for fault in result.faults],

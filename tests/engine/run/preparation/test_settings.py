@@ -76,4 +76,4 @@ def test_silent_services_have_no_settings(monkeypatch):
             service(kind, port) | {"name": kind} for kind in ("redis", "postgres", "mysql", "mongodb", "etcd")
         ]
         target, *watched = map(Target.from_dict, documents)
-        assert list(settings_record.of_servers(target, watched)) == []
+        assert list(settings_record.read_server_settings(target, watched)) == []

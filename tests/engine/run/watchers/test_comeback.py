@@ -22,7 +22,7 @@ from engine.host import processes
 from engine.host.network import ports
 from engine.judge.result import Result
 from engine.records.events import Event
-from engine.run.commands.assess_file import prepared, start_commands
+from engine.run.commands.assess_file import prepare_services, start_commands
 from engine.run.commands.run_command import perform
 from engine.run.preparation import exited_nodes as _exited_nodes
 from engine.run.watchers import restarted_nodes
@@ -126,7 +126,7 @@ def test_a_slow_process_with_another_command_line_is_started_once(app: App, stat
     kill.try_roll_back()
     until(lambda: len(app.starts()) == 2)
     undo.heal(state, kill.record.id, patience=0)  # as the warden does
-    assert processes.matching(app.command[1]) == app.starts()[1:2]
+    assert processes.find_by_command_line(app.command[1]) == app.starts()[1:2]
     (app.folder / "booted").touch()
     until(lambda: undo.read_back(kill.record).gone)
 
@@ -191,7 +191,7 @@ def test_a_remembered_process_is_started_with_its_environment(app: App, state: P
     os.kill(pid, signal.SIGCONT)
     app.exit()
     exited_nodes.remember(state, web)  # as the check before a repair does
-    assert len(list(_exited_nodes.start(state, web, lambda: None))) == 1
+    assert len(list(_exited_nodes.start_exited(state, web, lambda: None))) == 1
     assert psutil.Process(app.starts()[1]).environ()["TOKEN"] == SECRET
     assert not exited_nodes.exited(state, web)
 
@@ -204,7 +204,7 @@ def test_a_process_that_cannot_start_is_named_and_forgotten_after_a_day(
     exited_nodes.remember(state, web := one_process(app.port))
     app.exit()
     with pytest.raises(EngineError, match=r"Can't start one: .*Start it by hand"):
-        list(_exited_nodes.start(state, web, lambda: None))
+        list(_exited_nodes.start_exited(state, web, lambda: None))
     monkeypatch.setattr(store, "REMEMBERED_RETENTION", -1.0)
     undo.prune(state)
     assert not list((state / store.REMEMBERED).iterdir())
@@ -227,7 +227,7 @@ def test_the_repair_of_an_assessment_starts_a_process_that_has_exited(app: App, 
 def test_a_command_that_has_exited_is_started_again_and_ends_with_the_assessment(app: App) -> None:
     (app.folder / "app.py").write_text(PROGRAM.format(""))
     services = [one_process(app.port, command=app.command, cwd=str(app.folder))]
-    with prepared(services, links_only=False):
+    with prepare_services(services, links_only=False):
         app.exit()
         start_commands(services)
         assert processes.listeners(app.port) == {app.starts()[1]}

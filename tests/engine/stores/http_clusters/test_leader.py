@@ -8,7 +8,7 @@ import pytest
 from engine import inspection
 from engine.errors import BadInput
 from engine.judge.clusters.leadership import split_brain
-from engine.judge.clusters.single_leader import never_two
+from engine.judge.clusters.single_leader import judge_single_leader
 from engine.judge.recording import load
 from engine.judge.result import LeaderView
 from engine.secrets import revealed_path
@@ -111,4 +111,4 @@ def test_a_deposed_leader_may_claim_the_role_briefly(store, tmp_path, terms, sec
         LeaderView(elected, "n2", "n2", reachable=True, term=terms[1]),
         LeaderView(elected + seconds, "n1", "n2", reachable=True),
     ]
-    assert never_two(run, views, split_brain(views))[0].verdict == verdict
+    assert judge_single_leader(run, views, split_brain(views))[0].verdict == verdict

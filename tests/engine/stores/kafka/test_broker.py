@@ -236,7 +236,7 @@ def test_a_run_loses_nothing_measures_the_lag_and_leaves_no_topic(
 
     before = asyncio.run(lag_behind())
     words = ["coordinator:mailer", "leader:orders-1"]
-    assert duties.selected(words, Target.from_dict(hidden(cluster))) == ["n1", "n1"]
+    assert duties.resolve_selectors(words, Target.from_dict(hidden(cluster))) == ["n1", "n1"]
     experiment = {
         "name": "paused",
         "targets": [document],
@@ -268,8 +268,8 @@ def test_discovery_finds_the_process_and_knows_the_protocol(
     assert [node.control for node in found.service.nodes] == ["process"]
     (secured,) = inspection.read(f"kafka+ssl://{own[0]}")
     assert (secured.service.kind, secured.missing) == ("kafka", ("user", "password"))
-    knock = kinds.of("kafka").knock
-    assert re.match(knock.answer, asyncio.run(protocols._reply(own[1], knock.message, DEADLINE)))
+    knock = kinds.facts_of("kafka").knock
+    assert re.match(knock.answer, asyncio.run(protocols._first_reply(own[1], knock.message, DEADLINE)))
 
 
 def test_calls_to_another_listener_are_those_of_the_service(cluster: Cluster) -> None:
@@ -284,8 +284,8 @@ def test_calls_to_another_listener_are_those_of_the_service(cluster: Cluster) ->
         "steady_state": [{"probe": "worker"}],
         "faults": [{"for": "1s", "hang": {"to": "kafka"}}],
     }
-    (step,) = destinations.bound(Experiment.from_dict(document)).faults
-    assert set(step.addressed().destination.addresses) == {
+    (step,) = destinations.bind_services(Experiment.from_dict(document)).faults
+    assert set(step.fault_with_addresses().destination.addresses) == {
         broker.nodes[0].address,
         kafka.peers(cluster),
         HIDDEN,
@@ -293,7 +293,7 @@ def test_calls_to_another_listener_are_those_of_the_service(cluster: Cluster) ->
     locked = replace(broker, connection=replace(broker.connection, user=""))
     advertised_addresses._seen.clear()
     with pytest.raises(Refused, match="Can't find all addresses of kafka: it wants a SASL login"):
-        replace(step, destination=locked).addressed()
+        replace(step, destination=locked).fault_with_addresses()
 
 
 def test_the_workload_copies_an_existing_topic(cluster: Cluster, tmp_path: Path) -> None:

@@ -71,7 +71,7 @@ def test_the_leader_is_that_of_the_workload_or_else_of_the_named_partition(clust
     until(lambda: inspection.leader(service(cluster, topic="orders")) == "n2")
     assert inspection.leader(service(cluster, topic="orders", partition="1")) == "n3"
     assert inspection.leader(service(cluster)) == "n3"
-    assert duties.selected(["leader:orders-0", "leader:orders-1"], service(cluster)) == ["n2", "n3"]
+    assert duties.resolve_selectors(["leader:orders-0", "leader:orders-1"], service(cluster)) == ["n2", "n3"]
     dataset: Any = asyncio.run(prepared(service(cluster).to_dict()))
 
     async def leader() -> str:

@@ -13,7 +13,7 @@ from aiokafka.protocol.admin import ApiVersionResponse_v0
 from aiokafka.protocol.metadata import MetadataResponse_v4
 from aiokafka.protocol.produce import ProduceResponse_v3
 
-from apps.reports._evidence import evidence
+from apps.reports._evidence import collect_evidence
 from engine import inspection
 from engine.clients import Failed, Unknown
 from engine.collectors import Entry, NodeRecording
@@ -173,7 +173,7 @@ def test_the_report_has_the_groups_that_fell_behind() -> None:
     entries = [Entry(at, {"lags": {"mailer": lag, "idle": 5}}) for at, lag in lags.items()]
     rows = KafkaLag().summarize(NodeRecording(entries, [{"injected_at": 1.0}]))
     result = Result(measurements={"kafka-lag": [row | {"service": "kafka"} for row in rows]})
-    ((entry,),) = (group.open for group in evidence(result).groups)
+    ((entry,),) = (group.open for group in collect_evidence(result).groups)
     assert entry.title == "Group mailer was 1,200 records behind"
     assert entry.about.replace("\xa0", " ").startswith("kafka · at most 3 before the fault · caught up 2")
 

@@ -19,7 +19,7 @@ def test_discovery_waits_for_a_login_over_tls(monkeypatch: pytest.MonkeyPatch) -
 
     monkeypatch.setattr(protocols, "SILENT_TURNS", 1)
     monkeypatch.setattr(protocols, "ask", answer_late)
-    monkeypatch.setattr(protocols, "_cluster", lambda *arguments: asyncio.sleep(0, ""))
+    monkeypatch.setattr(protocols, "_ask_cluster_name", lambda *arguments: asyncio.sleep(0, ""))
     broker = Endpoint("kafka", "127.0.0.1:1", "", kind="kafka", connection={"tls": True})
     ((_, spoken),) = asyncio.run(protocols.recognize([broker]))
     assert spoken.well
@@ -30,7 +30,7 @@ def test_a_mechanism_that_the_broker_lacks_is_tried_only_once() -> None:
 
     class OnlyScram256(Broker):
         @classmethod
-        async def _greeted(cls, *arguments: object) -> Any:
+        async def _connect_and_negotiate(cls, *arguments: object) -> Any:
             return SimpleNamespace(
                 ask=shake_hands,
                 log_in=lambda *_: asyncio.sleep(0, ""),

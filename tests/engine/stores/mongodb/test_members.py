@@ -16,7 +16,7 @@ async def test_a_silent_node_does_not_hide_an_election(monkeypatch):
     async def role(wire):
         return Hello(next(roles)) if wire.port == 2 else await asyncio.Future()
 
-    monkeypatch.setattr(mongodb_members, "_role", role)
+    monkeypatch.setattr(mongodb_members, "_ask_role", role)
     monkeypatch.setattr(mongodb_members, "FIND_TIMEOUT", 20.0)
     members.enter()
     try:

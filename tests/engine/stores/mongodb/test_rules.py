@@ -20,7 +20,7 @@ from engine.probes import View
 from engine.records.calls import Call, DataSpec
 from engine.records.samples import Status
 from engine.stores.mongodb.client import Mongodb as Client
-from engine.stores.mongodb.connections import _fitting
+from engine.stores.mongodb.connections import _nodes_for_preference
 from engine.stores.mongodb.operations import outcome
 from engine.stores.mongodb.probe import Mongodb as Probe
 from engine.stores.mongodb.protocol import Hello, message
@@ -115,10 +115,14 @@ async def test_a_workload_names_the_primary_that_the_service_lacks() -> None:
 def test_reads_go_where_a_driver_sends_them() -> None:
     newer = {**PRIMARY, "electionId": bson.ObjectId("7fffffff0000000000000004")}
     hellos = dict(enumerate(map(Hello.of, (PRIMARY, SECONDARY, ARBITER, HIDDEN, newer))))
-    assert [_fitting(hellos, mode) for mode in ("primary", "secondary", "nearest")] == [[4], [1], [4, 1]]
-    assert _fitting({1: hellos[1]}, "primary") == []
-    assert _fitting({1: hellos[1]}, "primaryPreferred") == [1]
-    assert _fitting({0: Hello.of(MONGOS), 1: Hello.of(MONGOS)}, "secondary") == [0, 1]
+    assert [_nodes_for_preference(hellos, mode) for mode in ("primary", "secondary", "nearest")] == [
+        [4],
+        [1],
+        [4, 1],
+    ]
+    assert _nodes_for_preference({1: hellos[1]}, "primary") == []
+    assert _nodes_for_preference({1: hellos[1]}, "primaryPreferred") == [1]
+    assert _nodes_for_preference({0: Hello.of(MONGOS), 1: Hello.of(MONGOS)}, "secondary") == [0, 1]
 
 
 def reply(code: int, **more: Any) -> dict[str, Any]:
@@ -207,7 +211,7 @@ def test_the_client_has_the_concerns_of_the_url_unless_it_has_its_own() -> None:
 
 
 def test_the_knock_is_a_command_that_changes_nothing() -> None:
-    assert kinds.of("mongodb").knock.message == message({"isMaster": 1})
+    assert kinds.facts_of("mongodb").knock.message == message({"isMaster": 1})
 
 
 def journey(query: str) -> dict[str, Any]:

@@ -101,7 +101,7 @@ def test_a_former_primary_that_rejoins_its_group_is_started_and_must_be_online(
 
     def is_back(*members: tuple[str, int]) -> bool | None:
         servers[1] = Scripted(GROUP, 1, server_uuid=list(members))
-        return bare_databases.explained(captured, ReadBack(True, "it runs")).gone
+        return bare_databases.add_leader_details(captured, ReadBack(True, "it runs")).gone
 
     monkeypatch.setattr(Mysql, "connect", connect)
     old, new = Target("db", (Node("a", "127.0.0.1:1"), Node("b", "127.0.0.1:2")), "mysql").nodes

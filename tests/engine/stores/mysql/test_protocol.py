@@ -2,7 +2,7 @@
 
 import pytest
 
-from engine.stores.mysql.protocol import why
+from engine.stores.mysql.protocol import describe_error
 from engine.wire import diagnosis
 
 
@@ -18,6 +18,6 @@ from engine.wire import diagnosis
     ],
 )
 def test_a_refusal_names_the_field_that_mends_it(code: int, text: str, field: str) -> None:
-    said = why(Exception(code, text))
+    said = describe_error(Exception(code, text))
     assert said.startswith(text)
     assert diagnosis(said).field == field

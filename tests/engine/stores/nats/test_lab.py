@@ -27,7 +27,7 @@ def leader(*current: bool) -> dict[str, Any]:
 def test_the_leader_tells_whether_all_members_are_there(
     views: list[dict[str, Any]], ready: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(nats, "_jetstream", lambda node: node.view)
+    monkeypatch.setattr(nats, "_read_meta_cluster", lambda node: node.view)
     cluster: Any = SimpleNamespace(
         nodes=[SimpleNamespace(name=f"n{i}", view=v) for i, v in enumerate(views, 1)]
     )

@@ -159,10 +159,10 @@ def killed_after(owner: Any, name: str, word: str = "", by: int = signal.SIGKILL
 
 CUTS = {
     "it has begun": (Files, "begin"),
-    "the way to follow is written": (Servers, "remember"),
+    "the way to follow is written": (Servers, "write_conninfo"),
     "the old primary is marked": (os, "link"),
     "the old primary is told to stop": (processes, "send"),
-    "the old primary is gone": (switch, "shut_down_at"),
+    "the old primary is gone": (switch, "read_shutdown_position"),
     "the standby may be promoted": (Files, "move"),
     "the standby is promoted": (Servers, "ask", "pg_promote"),
     "the old primary is started": (Process, "start"),
@@ -190,8 +190,8 @@ def goes_on(pid: int) -> None:
 
 
 FROZEN = {
-    "before the old primary is told to stop": (switch.Switch, "_prepared"),
-    "when the old primary is gone": (switch, "shut_down_at"),
+    "before the old primary is told to stop": (switch.Switch, "_check_not_rolled_back"),
+    "when the old primary is gone": (switch, "read_shutdown_position"),
     "when the standby may be promoted": (Files, "move"),
 }
 
@@ -237,7 +237,7 @@ def test_whoever_injects_and_whoever_heals_is_killed_at_any_instant_and_it_leave
 def test_the_warden_brings_it_to_its_end_when_all_else_is_dead(pair: Pair, state: Path) -> None:
     leader, _ = pair.roles()
     record = prepared(state, pair.target.node(leader))
-    pid = by_another(killed_after(switch, "shut_down_at"), lambda: undo.inject(state, record))
+    pid = by_another(killed_after(switch, "read_shutdown_position"), lambda: undo.inject(state, record))
     os.waitpid(pid, 0)
     try:
         warden.ensure(state)
@@ -323,7 +323,7 @@ def test_a_detached_standby_gets_old_and_follows_again_with_all_that_was_written
 def test_a_standby_is_given_back_whoever_is_killed_when(after: str, pair: Pair, state: Path) -> None:
     _, other = pair.roles()
     record = prepared(state, pair.target.node(other), DetachReplica())
-    place = (Servers, "remember") if after == "ALTER SYSTEM" else (Servers, "ask", after)
+    place = (Servers, "write_conninfo") if after == "ALTER SYSTEM" else (Servers, "ask", after)
     pid = by_another(killed_after(*place), lambda: undo.inject(state, record))
     assert os.WTERMSIG(os.waitpid(pid, 0)[1]) == signal.SIGKILL
     healed = undo.heal(state, record.id)

@@ -91,4 +91,4 @@ async def test_the_new_leader_is_found_while_a_frozen_node_blocks_the_list_of_no
 
 @pytest.mark.parametrize("finding", ["no-recovery", "catch-up"])
 def test_the_advice_names_the_setting_that_also_helps_after_a_freeze(finding: Any) -> None:
-    assert "cluster_partition_handling = autoheal" in kinds.of("rabbitmq").advice[finding].words
+    assert "cluster_partition_handling = autoheal" in kinds.facts_of("rabbitmq").advice[finding].words

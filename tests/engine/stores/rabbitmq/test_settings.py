@@ -19,7 +19,7 @@ from engine.stores.rabbitmq import application as test_clients
 from engine.stores.rabbitmq import client
 from engine.stores.rabbitmq import protocol as amqp
 from engine.stores.rabbitmq.probe import Rabbitmq
-from engine.stores.rabbitmq.protocol import Channel, Endpoint, ServerError, _classed
+from engine.stores.rabbitmq.protocol import Channel, Endpoint, ServerError, _translate_error
 from engine.target import Target
 from engine.target.connection import from_url
 from engine.wire import Lost, NotConnected
@@ -95,7 +95,7 @@ def test_templates_look_for_lost_messages(name: str) -> None:
     ],
 )
 def test_only_a_refusal_certainly_had_no_effect(error: Exception, outcome: type) -> None:
-    assert type(_classed(error)) is outcome
+    assert type(_translate_error(error)) is outcome
 
 
 async def test_a_connection_that_ends_in_the_handshake_is_an_error() -> None:

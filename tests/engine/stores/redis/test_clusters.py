@@ -224,11 +224,11 @@ def test_only_the_primary_of_the_named_slot_is_the_leader(cluster, monkeypatch):
     monkeypatch.setattr(first_leader, "ELECTION_TIMEOUT", 0)
     what = service("redis", *cluster, password=PASSWORD, timeout="30s")
     with pytest.raises(Refused, match=r"are each a leader\. In a Redis Cluster, add a workload"):
-        first_leader.find(Target.from_dict(what), lambda: None)
+        first_leader.wait_for_leader(Target.from_dict(what), lambda: None)
     what["connection"]["options"] = {"slot": 6000}
     second = what["nodes"][1]["name"]
     assert asyncio.run(leaders(what)) == [second]
-    assert first_leader.find(Target.from_dict(what), lambda: None) == second
+    assert first_leader.wait_for_leader(Target.from_dict(what), lambda: None) == second
 
 
 @pytest.mark.sweep

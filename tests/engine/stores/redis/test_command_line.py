@@ -13,7 +13,7 @@ def test_a_replica_in_a_redis_cluster_starts_without_replicaof(monkeypatch, clus
         "INFO": "redis_version:7.0.15\r\nconfig_file:/etc/redis.conf\r\n",
         "CONFIG": ["cluster-enabled", cluster_enabled, "replicaof", "127.0.0.1 7000"],
     }
-    monkeypatch.setattr(command_line, "_call", lambda stream, command, *words: answers[command])
+    monkeypatch.setattr(command_line, "_send_command", lambda stream, command, *words: answers[command])
     with socket.create_server(("127.0.0.1", 0)) as server:
         arguments = command_line.ask_remote_server(server.getsockname(), ("", ""))
     assert ("--replicaof" in arguments) == names_primary
@@ -34,7 +34,7 @@ def test_the_passwords_in_the_file_of_a_valkey_stay_off_its_command_line(monkeyp
             "7000",
         ],
     }
-    monkeypatch.setattr(command_line, "_call", lambda stream, command, *words: answers[command])
+    monkeypatch.setattr(command_line, "_send_command", lambda stream, command, *words: answers[command])
     with socket.create_server(("127.0.0.1", 0)) as server:
         arguments = command_line.ask_remote_server(server.getsockname(), ("", ""))
     assert arguments == ["/etc/valkey.conf", "--port", "7000"]

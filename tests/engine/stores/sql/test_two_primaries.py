@@ -8,7 +8,7 @@ import pytest
 
 from engine.clients import Failed
 from engine.lab.cluster import Cluster
-from engine.lab.rights import give
+from engine.lab.rights import give_to_nobody
 from engine.stores.mysql.mariadb.lab import Mariadb, _ask
 from engine.stores.mysql.mariadb.probe import Mariadb as MariadbProbe
 from engine.stores.postgres.lab import run
@@ -79,7 +79,7 @@ async def test_a_deposed_primary_is_not_read_while_its_successor_is_down(pair: p
         successor.place,
         "pg_basebackup",
         "-D",
-        str(give(successor.data)),
+        str(give_to_nobody(successor.data)),
         "-d",
         source,
         "-R",

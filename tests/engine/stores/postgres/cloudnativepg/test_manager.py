@@ -17,7 +17,7 @@ from engine.errors import Refused
 from engine.faults.partition import Partition
 from engine.faults.transfer_leader import TransferLeader
 from engine.inspection.dependencies.failover import known_failover
-from engine.run.preparation.settings_record import of_servers
+from engine.run.preparation.settings_record import read_server_settings
 from engine.stores.postgres.application import Psycopg
 from engine.target import Node, Target
 from tests.engine.drivers.pods.test_kubernetes_rights import ROLES
@@ -82,7 +82,7 @@ def timeouts(service: Target) -> list[float]:
 
 def test_a_run_stores_the_settings_of_the_resource(service: Target, server: Server) -> None:
     def stored() -> dict[str, str]:
-        return {row.name: row.value for row in of_servers(service)}
+        return {row.name: row.value for row in read_server_settings(service)}
 
     before = stored()
     assert (before["setup"], before["smartShutdownTimeout"]) == ("CloudNativePG", "180")

@@ -56,7 +56,7 @@ def test_members_that_stay_hidden_are_reported(cluster: Cluster, monkeypatch) ->
 @pytest.mark.parametrize(("checked", "called"), [(3, 3), (1, 3), (0, 3), (3, 1)])
 def test_the_api_of_patroni_belongs_to_its_cluster(cluster: Cluster, checked: int, called: int) -> None:
     """The balancer's configuration names the members that it has not called."""
-    home, (balancer,) = networks.home("self"), listeners(cluster.balancer)
+    home, (balancer,) = networks.inode_or_zero("self"), listeners(cluster.balancer)
     servers, apis = [m.port for m in cluster.members], [m.api for m in cluster.members]
     record = Record(
         tuple(Connect([balancer], home, "127.0.0.1", port) for port in (*apis[:checked], *servers[:called])),

@@ -19,4 +19,4 @@ def test_etcd_gets_only_the_flags_that_it_has(
     door = SimpleNamespace(listen="127.0.0.1:1", upstream="127.0.0.1:1")
     site: Any = SimpleNamespace(door=lambda address: door, clear=str, directory=tmp_path)
     place: Any = SimpleNamespace(host="127.0.0.1")
-    assert ("--enable-v2=true" in lab._etcd(site, place, 1, 2).argv) == has_v2
+    assert ("--enable-v2=true" in lab._etcd_server(site, place, 1, 2).argv) == has_v2

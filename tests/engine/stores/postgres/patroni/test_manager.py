@@ -202,7 +202,7 @@ def test_a_member_is_released_when_what_keeps_it_down_is_killed(cluster: Cluster
     kill = injected(state, cluster.target("pid"), member.name, "kill", keep_down=True)
     until(lambda: member.log.read_text().count("postmaster pid=") >= starts + 2)
     assert kill.effect().holds
-    (keeper,) = actor.left(kill.record.id)
+    (keeper,) = actor.describe_processes(kill.record.id)
     os.kill(int(keeper.split()[1]), signal.SIGKILL)
     until(cluster.is_whole)
 

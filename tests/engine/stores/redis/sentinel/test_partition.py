@@ -53,7 +53,13 @@ def test_unlisted_sentinels_fail_over_and_the_warden_rolls_back_after_a_kill(clu
             records = undo.records(folder)
             assert undo.effect(next(record for record in records if record.node_name == "n1")).enough
             run.kill()
-            until(lambda: not any(actor.left(record.id) or record.id in nft.marks() for record in records))
+            until(
+                lambda: (
+                    not any(
+                        actor.describe_processes(record.id) or record.id in nft.marks() for record in records
+                    )
+                )
+            )
         node = Target.from_dict(cluster.document()).nodes[0]
         until(lambda: sum(elector.silent_for <= 2 for elector in managers.electors(node)) == 3)
     finally:
