@@ -64,7 +64,7 @@ class Request:
     service: str = ""  # that of the journey if empty
     ca: str = ""  # file with the certificates to trust, for a whole URL
     verify: bool = True
-    multipart: dict[str, Any] | None = None  # a file is a mapping of `_multipart.FILE_KEYS`
+    multipart: dict[str, Any] | None = None  # a file is a mapping of `file_bodies.FILE_KEYS`
     base64: str | None = None  # a body of any bytes
     redirects_to: str = ""  # the path to which the first answer must redirect; * is any text
     poll: float = 0.0  # seconds for which the request is repeated until its answer is good

@@ -34,7 +34,7 @@ HELD_BACK = 0x2000  # it timed out without being sent, since the service was sil
 REQUEST = HELD_BACK - 1
 SHAPE = np.dtype(
     [("began", "<i8"), ("ended", "<i8"), ("step", "<i2"), ("shape", "<i8")]
-)  # see `_answers.shapes`
+)  # see `answers.shapes`
 ARRIVAL = np.dtype([("number", "<i8"), ("absent_at", "<i8"), ("listed_at", "<i8")])  # monotonic ns
 Numbers = NDArray[np.int64]  # of passes, see `Marks`
 

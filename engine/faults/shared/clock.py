@@ -205,16 +205,16 @@ def _read_clock_offset(driver: Any, node: Node, captured: Captured, mark: str) -
             if mark in text and wrapping.has_mapped_file(pid, "libfaketime")
             else None
         )
-    way = faketime if captured["way"] == "library" else time_spaces
-    if not (
-        pids := wrapping.find_affected_pids(
-            wrapping.limit_to_new_processes(captured, lambda pid: way.carries(pid, mark))
-        )
-    ):
+    uses_library = captured["way"] == "library"
+    is_affected = faketime.has_library_loaded if uses_library else time_spaces.is_in_fault_namespace
+    pids = wrapping.find_affected_pids(
+        wrapping.limit_to_new_processes(captured, lambda pid: is_affected(pid, mark))
+    )
+    if not pids:
         return None
-    if way is time_spaces:
-        return pids[0], time_spaces.offset_of(pids[0])
-    return pids[0], faketime.offset_in(faketime.time_file(mark).read_text())
+    if uses_library:
+        return pids[0], faketime.offset_in(faketime.time_file(mark).read_text())
+    return pids[0], time_spaces.offset_of(pids[0])
 
 
 def _describe_leftovers(captured: Captured, mark: str) -> list[str]:

@@ -13,7 +13,7 @@ from engine.records.samples import LineTail
 from engine.records.verdict import Judgement, Verdict
 
 NEW_LEADER, LEADER_CHANGES, CATCH_UP = "new leader", "leader changes", "replica catch-up"
-FAILOVER = "failover"  # needs no limit: see `_analysis.requirements`
+FAILOVER = "failover"  # needs no limit: see `analysis.requirements`
 Lags = list[tuple[float, int]]  # of a replica: seconds of the run, and bytes behind its leader
 
 

@@ -12,7 +12,6 @@ from engine.journeys.recording.script import Script, Seen
 from engine.records.causes import Cause, subject_of
 
 _ID = re.compile(r"\d+|[\da-f-]{20,}")
-_ID = re.compile(r"\d+|[\da-f-]{20,}")
 
 
 def correct_sources(script: Script, seen: Seen) -> Iterator[Problem]:
