@@ -25,7 +25,7 @@ class Rejected(Refused):
 
 
 def is_asked_for() -> bool:
-    """Returns whether a command uses the API, and not this host's dashboard.
+    """Returns whether CHAOSBOARD_TOKEN is set, so that a command uses the API and not this host's dashboard.
 
     CHAOSBOARD_URL can't decide that, since it is also a setting of the dashboard. An empty token counts,
     because that is how a pipeline passes a secret that it lacks.

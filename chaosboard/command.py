@@ -80,7 +80,7 @@ def _render_pdf(*parts: Any) -> bytes:
 
 
 def _arguments_for_stored_service(arguments: list[str]) -> list[str]:
-    """Returns the arguments for the dashboard's `assess`, or none if they name a file or a URL."""
+    """Returns the arguments for `manage assess`, or [] if they name a file or a URL, or ask for help."""
     from argparse import ArgumentParser
 
     from engine.run.commands.assess_arguments import add_arguments

@@ -17,7 +17,7 @@ PLAIN_QUOTES = re.compile(r"""'(?!".*"')[^']*'|"(?:[^"\\]|\\["'\\])*+\"""")
 
 
 def load(path: Path) -> list[str]:
-    """Adds the file's settings to the environment, which comes first. Returns the problems, as sentences."""
+    """Adds the file's settings to the environment, unless they are set there. Returns the problems, as sentences."""
     try:
         values, problems = read(path.read_bytes(), os.environ)
     except OSError as error:
@@ -57,7 +57,7 @@ def _resolve_value(setting: Setting, known: Mapping[str, str]) -> str:
 
 
 def _is_ambiguous(setting: Setting, value: str) -> bool:
-    """Returns whether the first release read another value. Stored passwords open only with their own key."""
+    """Returns whether the first release read this line differently. A changed key would lock stored passwords."""
     if not (line := OLDEST_FORM.fullmatch(setting.source)):
         return False
     return value != setting.value or not (line[1].strip() == value or PLAIN_QUOTES.fullmatch(line[1]))

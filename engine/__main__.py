@@ -430,6 +430,7 @@ def exec_(arguments: Any) -> int:
 
 
 def watch(arguments: Any) -> int:
+    """Runs the warden, which rolls back expired and orphaned faults."""
     from engine.undo import warden
 
     return warden.main(arguments.state.absolute(), stay=arguments.stay)

@@ -35,7 +35,7 @@ def seal(text: str) -> str:
 
 
 def fingerprint(secret: str) -> str:
-    """Returns eight characters that are equal for the same key and `secret`, and reveal neither."""
+    """Returns a keyed hash of `secret` in eight characters, to compare secrets without revealing them."""
     return hmac.digest(_seal_key(), secret.encode(), "sha256").hex()[:8]
 
 

@@ -86,7 +86,7 @@ def usual_umask() -> int:
 
 
 def reachable(path: Path) -> Path:
-    """Makes `path` a link to a directory outside the state directory, and returns that directory.
+    """Makes `path` a link to a directory that other users can reach, outside the state directory, and returns that.
 
     Other users can reach it there. It is empty at first.
     """
@@ -106,7 +106,7 @@ def reachable(path: Path) -> Path:
 
 
 def state_id(root: Path) -> str:
-    """Returns twelve characters that name a state directory where its path is too long, as in rules."""
+    """Returns a 12-character hash of the state directory's path, for where the path is too long, as in rules."""
     return hashlib.sha256(os.fsencode(os.path.realpath(root))).hexdigest()[:12]
 
 

@@ -14,7 +14,7 @@ def explain_mail_error(error: OSError) -> str:
 
 
 def is_temporary(error: OSError) -> bool:
-    """Returns whether a later attempt may succeed. Only an answer from 500 on is final."""
+    """Returns whether a later attempt may succeed. Only an SMTP code of 500 or more is final."""
     if isinstance(error, smtplib.SMTPRecipientsRefused):
         return any(code < 500 for code, _ in error.recipients.values())
     return not isinstance(error, smtplib.SMTPResponseException) or error.smtp_code < 500

@@ -24,7 +24,7 @@ from engine.formats.text import count
 
 @require_POST
 def propose(request: HttpRequest, pk: int) -> HttpResponse:
-    """Plans the application again, and answers with its page. That page asks for this when the map has changed."""
+    """Proposes the application's tests again and returns its page, which asks for this when the map has changed."""
     error = ""
     try:
         running.propose(proposals.list_of(lookup.get_application(pk).entry), request.user)
@@ -83,7 +83,7 @@ def run_tests(request: HttpRequest, pk: int) -> HttpResponse:
 
 @require_POST
 def save_placement(request: HttpRequest, pk: int) -> HttpResponse:
-    """Saves the zones and hosts of the map's form."""
+    """Saves the zones and hosts that the form on the application's map has posted."""
     application = lookup.get_application(pk)
     form = PlacementForm(application, request.POST)
     if (changed := form.save()) is None:

@@ -164,7 +164,7 @@ class Content:
 
     @property
     def offers(self) -> list[tuple[str, list[Offer]]]:
-        """Returns the proposed and the removed tests by service. Only a first list is preselected."""
+        """Returns the proposed and removed tests by service. Proposals are preselected only the first time."""
         removed = [
             test for test in self._tests if test.state == ListedTest.State.REMOVED and not test.problem
         ]
@@ -193,7 +193,7 @@ class Content:
 
     @cached_property
     def needs_planning(self) -> bool:
-        """Whether the map has changed since the proposals were made."""
+        """Returns whether the map, guard rails or settings have changed since tests were proposed."""
         test_list = self.application.test_list
         return test_list.planned_for != proposals.checksum_of_map(test_list)
 
@@ -268,7 +268,7 @@ class Content:
 
 
 def _with_objective(tile: Tile, candidates: Sequence[period.StateOfObjective]) -> Tile:
-    """Returns a tile with the worst state of the objectives that are set, and the figure as its note."""
+    """Returns the tile changed to show the worst state of its objectives, or as it is if none is set."""
     if not (given := [each for each in candidates if each.state != NOT_SET]):
         return tile
     worst = min(given, key=lambda each: (EXCEEDED, OPEN, MET).index(each.state))

@@ -33,7 +33,7 @@ class Application:
 
 
 def get_application(key: int) -> Application:
-    """Returns the application that users enter at this service. Raises Http404 or PermissionDenied."""
+    """Returns the application whose entry service has this key. Raises Http404 or PermissionDenied."""
     entry = get_object_or_404(Target.objects.select_related("environment"), pk=key)
     return _build_applications([entry], _VisibleServiceMap())[0]
 

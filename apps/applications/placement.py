@@ -37,7 +37,7 @@ class Row:
 
     @property
     def has_fixed_host(self) -> bool:
-        """Whether Kubernetes tells the host, which changes whenever the pod moves."""
+        """Returns whether the host comes from Kubernetes, and so changes whenever the pod moves."""
         return self.node.control == "kubernetes" and bool(self.node.target.selector and self.node.host)
 
 
@@ -54,7 +54,7 @@ class PlacementForm:
 
     @transaction.atomic
     def save(self) -> int | None:
-        """Returns the number of changed nodes. If any row has an error, it saves nothing and returns None."""
+        """Saves the changed nodes and returns their number, or saves nothing and returns None on an error."""
         changed = [row for row in self.rows if row.is_changed]
         keys = [row.node.pk for row in changed]
         stored = Node._base_manager.select_for_update().in_bulk(keys)
@@ -81,7 +81,7 @@ def _read_row(node: Node, data: QueryDict) -> Row:
 
 
 def _check_row(row: Row, stored: Node | None) -> None:
-    """Adds to the row why it can't be saved."""
+    """Adds to `row.errors` each reason why the row can't be saved."""
     service = row.node.target
     if stored is None or not Target.objects.filter(pk=service.pk).exists():
         row.errors.append(f"You don't have permission to change {service.name}. Ask its owner.")

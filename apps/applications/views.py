@@ -54,7 +54,7 @@ def render_tests(request: HttpRequest, application: Application, **more: object)
 def render_tab(
     request: HttpRequest, application: Application, tab: str, *, status: int = 200, **more: object
 ) -> HttpResponse:
-    """Renders one tab, below what all tabs say about the application."""
+    """Renders one tab of an application's page, with the header that all tabs share."""
     services = Target.objects.filter(pk__in=application.members).only("entry_error", "problem")
     unhealthy = sum(service.state in ("warn", "bad") for service in services.prefetch_related("nodes"))
     context = {

@@ -34,7 +34,7 @@ def redact_report(stored: Json, seen: Collection[str], *, sees_all: bool) -> Jso
 
 
 def with_cleanup_texts(report: Json) -> Json:
-    """Says in general words what was left behind, where the details are withheld."""
+    """Returns the report with a general text for each leftover whose details are withheld."""
     rows = [
         row if row.get("text") else row | {"text": _cleanup_text(row), "remedy": "Tell its team."}
         for row in report.get("left_behind", ())
@@ -56,7 +56,7 @@ def _redact_coverage_row(row: Json, seen: Collection[str]) -> Json:
 
 
 def without_alerts(finding: Json) -> Json:
-    """Replaces the sentences that may name an alert, its labels or its receivers."""
+    """Returns the finding with general sentences in place of any that may name an alert, label or receiver."""
     if finding["kind"] not in OF_ALERTS:
         return finding
     fix = f"Check the alert rules of {finding['service']}, and where their alerts are sent."

@@ -37,7 +37,7 @@ def kills_in_steps(steps: Iterable[Step], involved: Sequence[Involved]) -> dict[
 
 
 def _kills_in_step(step: Step) -> list[Kill]:
-    """Returns the step's kills. A question about a store is one kill, even if it ends no node."""
+    """Returns what the step kills, stops or changes. Each test that writes to a store counts as one kill."""
     if step.writes_data:
         verbs = [WRITES, *dict.fromkeys(verb for _, verb, _ in step.endings)]
         return [Kill(question, join(verbs), step.service) for question in step.asked]
@@ -48,7 +48,7 @@ def _kills_in_step(step: Step) -> list[Kill]:
 
 
 def lacks_test_data(planned: Planned, agreed: Collection[str]) -> bool:
-    """Whether the plan would write to a store, and none of those steps is agreed to."""
+    """Returns whether the plan writes test data to a store, and the user has agreed to none of those steps."""
     writing = kills_in_steps((step for step in planned.plan.steps if step.writes_data), planned.involved)
     return bool(writing) and writing.keys().isdisjoint(agreed)
 
@@ -59,7 +59,7 @@ def kills_in_plan(plan: Plan, involved: Sequence[Involved]) -> dict[str, Kill]:
 
 
 def default_tokens(involved: Sequence[Involved]) -> set[str]:
-    """Returns the tokens that count as agreed where nothing is stored."""
+    """Returns the consent tokens that count as agreed if no agreement is stored."""
     return {Kill(*pair, service["name"]).token(involved) for pair in EARLIER.items() for service in involved}
 
 

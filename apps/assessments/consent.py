@@ -93,7 +93,7 @@ def refuse_without_role(assessment: Assessment) -> None:
 
 
 def refuse_after_lost_role(assessment: Assessment) -> None:
-    """Raises Refused where the user who started or resumed it could no longer do so."""
+    """Raises Refused if the user who started or resumed the assessment has lost the role Operator."""
     if gate.why_not_permitted(assessment.operator, _keys_with_faults(assessment)):
         raise Refused(
             f"{assessment.operator} no longer has the role Operator for all services of the plan.",

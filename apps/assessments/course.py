@@ -167,7 +167,7 @@ def _last_attempt(assessment: Assessment) -> Attempt | None:
 
 
 def _position(assessment: Assessment, last: Attempt | None) -> loop.Position:
-    """Returns what has happened since the assessment was started or resumed. A halt counts even if it is over."""
+    """Returns the halt, last run and checks since the assessment was started or resumed. A lifted halt counts too."""
     halt = Halt.objects.filter(Q(at__gte=assessment.since) | Q(lifted_at=None)).first()
     run = last.run if last and last.run.created_at >= assessment.since else None
     max_wait = assessment.options.get("max_wait")
@@ -190,7 +190,7 @@ def _check_ages(assessment: Assessment) -> list[float]:
 
 
 def _waits_for_other_run(assessment: Assessment) -> bool:
-    """Returns whether another run is active on the assessment's application, and stores that as the reason to wait.
+    """Returns whether another run is active on the application, and saves that as the reason to wait.
 
     The faults of that run would otherwise be blamed on the application.
     """

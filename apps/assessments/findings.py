@@ -244,7 +244,6 @@ def last_assessed_finding(row: Finding) -> Found:
 
 
 def names_at_planning(assessment: Assessment) -> dict[int, str]:
-    """Returns the name that each service had in the assessment, by the service's key."""
     return names_by_key(assessment.involved)
 
 
@@ -258,7 +257,7 @@ def changed_names(row: Finding | Source, names: Mapping[int, str]) -> dict[str, 
 
 
 def renamed_key(found: Found, names: Mapping[str, str]) -> str:
-    """Returns the finding's key with new service names. A final `:risk` or lost host is no such name."""
+    """Returns the finding's key with new service names. A suffix for a risk or a lost zone or host stays."""
     stem = found.key.removesuffix(":risk") if found.question == CALLS and found.is_risk else found.key
     if place := place_lost_in(found.question):
         stem = stem.removesuffix(f":{place.word}")
@@ -276,7 +275,7 @@ def replace_names(text: str, names: Mapping[str, str], place: str = _AS_WORD) ->
 
 @transaction.atomic
 def accept(row: Finding, reason: object, by: By) -> None:
-    """Takes the finding off the open ones, until a person reopens it. Raises BadInput or Refused."""
+    """Marks the finding as accepted, until a person reopens it. Raises BadInput or Refused."""
     if not isinstance(reason, str) or not (reason := reason.strip()):
         raise BadInput([Problem("reason", "Enter why this finding is acceptable.")])
     if len(reason) > MAX_REASON or "\0" in reason:

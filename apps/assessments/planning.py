@@ -96,7 +96,7 @@ def refuse_new_risks(
 
 
 def refuse_unmarked(entry: Target, step: Step, stateless: Collection[str]) -> None:
-    """Raises NeedsConsent if the step needs a service to be marked as stateless, and it is not marked now."""
+    """Raises NeedsConsent if the step is safe only for a stateless service, and that is no longer marked so."""
     names = {fault.get("service", step.service) for fault in step.faults}
     with visibility.everything():
         services = [row.to_engine() for row in all_named(names, entry.environment.name)]
@@ -105,7 +105,7 @@ def refuse_unmarked(entry: Target, step: Step, stateless: Collection[str]) -> No
 
 
 def refuse_stopped(services: Iterable[Target | None]) -> None:
-    """Raises Refused if no node of one of these services answers. Skips those that the present reader can't see."""
+    """Raises Refused if all nodes of one of these services are down. Skips services that the reader can't see."""
     keys = [service.pk for service in services if service]
     for row in sorted(complete().filter(pk__in=keys), key=lambda row: keys.index(row.pk)):
         service = row.to_engine()
@@ -150,7 +150,7 @@ class _Scope:
         offers_restarts: bool,
         preview: bool,
     ) -> Plan:
-        """Has the engine plan these services, and lists their dependencies of other teams under *Not tested*."""
+        """Plans the assessment of these services, and lists dependencies of other teams under *Not tested*."""
         rows = self._rows.values()
         is_live = rehearse and _are_reachable(rows)
         for row in rows if is_live else ():
@@ -226,7 +226,7 @@ class _Scope:
             )
 
     def _refuse_forbidden_loss(self, document: Json) -> None:
-        """Raises Refused if guard rails forbid losing a zone or host, or a service that the user may not see is there."""
+        """Raises Refused if the step loses a zone or host against the guard rails, or with another team's service in it."""
         words = (word for step in planning.read_faults(document["faults"]) for word in step.fault.nodes)
         for place in filter(None, map(read_place, words)):
             if why := guard_rails.why_not_allowed("lose", self._entry.environment):

@@ -103,7 +103,7 @@ def findings_of(assessment: Assessment) -> list[tuple[Found, Finding | None]]:
 
 
 def report_with_resolutions(assessment: Assessment) -> Report:
-    """Adds to the stored report what its page shows: its state, and which findings are accepted or fixed."""
+    """Returns the stored report, with the assessment's state and which findings are accepted or fixed."""
     found = findings_of(assessment)
     report = replace(
         outcomes.with_verification_verdict(assessment, report_of(assessment)),
@@ -130,7 +130,7 @@ def latest(target: Target) -> Assessment | None:
 
 
 def active_of(target: Target) -> Assessment | None:
-    """Returns the assessment that keeps another one of this service from starting."""
+    """Returns the service's active assessment, or None. One that only verifies a fix does not count."""
     rows = Assessment.objects.filter(target=target, finding=None, state__in=Assessment.ACTIVE)
     active: Assessment | None = rows.defer("plan", "report").first()
     return active
@@ -143,7 +143,7 @@ def open_findings() -> QuerySet[Finding]:
 
 
 def measured_dependencies(entries: Collection[int]) -> dict[tuple[int, int], str]:
-    """Returns `hard` or `optional` for each pair of caller and dependency keys, as last assessed."""
+    """Returns `hard` or `optional` as last measured, by the keys of a caller and its dependency."""
     whole = Assessment.objects.filter(
         target=OuterRef("pk"), state=Assessment.State.DONE, report__complete=True
     )

@@ -272,7 +272,7 @@ def resume(
 ) -> None:
     """Continues a stopped assessment with its open steps, or has a waiting one check the application at once.
 
-    The services in `stateless` count as such until it stops again.
+    The services named in `stateless` are treated as stateless until the assessment stops again.
     """
     if assessment.state == State.STOPPED and not (
         allow_data_loss or assessment.options.get("allow_data_loss")
@@ -348,7 +348,7 @@ def _resume_or_restart(
 
 @transaction.atomic
 def limit_wait(assessment: Assessment, seconds: float) -> None:
-    """Sets how long the application may stay broken, until the assessment stops."""
+    """Sets the seconds that the assessment waits for a broken application before it stops."""
     stored = course.lock_assessment(assessment.pk)
     stored.options = {**stored.options, "max_wait": seconds}
     stored.save(update_fields=["options"])

@@ -76,7 +76,7 @@ def shared_file(request: HttpRequest, token: str, form: str) -> HttpResponse:
 def _answer_publicly(
     request: HttpRequest, token: str, form: str, make: Callable[[AssessmentShare], HttpResponse]
 ) -> HttpResponse:
-    """Calls `make` with only the public fields in sight. A new result or state of a finding bypasses the cache."""
+    """Returns `make(link)` for a shared link's token, with only public fields. It is cached until a result changes."""
     link = AssessmentShare.find(token)
     if link is None:
         raise Http404

@@ -46,17 +46,15 @@ def redact_column(row: Any, stored: Any) -> Any:
 
 
 def keep_listed_fields(kind: Any, renamed: Any, veil: Veil) -> Any:
-    """Keeps only the listed fields if the veil hides a service. `kind` is the type of `renamed`."""
+    """Returns `renamed`, a value of type `kind`, with only the fields in `_sharing.TABLE` if a service is hidden."""
     return Reader(_sharing.TABLE, set(veil.names.values())).read(kind, renamed) if veil else renamed
 
 
 def redact_plan(row: Any, stored: Json) -> Any:
-    """Returns the stored plan as the present reader may see it."""
     return keep_listed_fields(Plan, redact_column(row, stored), veil_of(row))
 
 
 def redact_report(row: Any, stored: Json) -> Any:
-    """Returns the stored report as the present reader may see it."""
     shown = _private.redact_report(stored, _visible_services(row), sees_all=not veil_of(row))
     if shown.get("tests") and (veil_of(row) or hidden.known().hidden):
         shown["tests"] = [
@@ -70,7 +68,7 @@ def redact_report(row: Any, stored: Json) -> Any:
 
 
 def _text_of_test(test: Json, shown: Json, veil: Veil) -> str:
-    """Returns the test's text as the reader may see it. It quotes a finding, a run or a reason."""
+    """Returns the test's text, which may quote a finding, a run or a reason, as the reader may see it."""
     if test["findings"]:
         return next(
             (str(each["text"]) for each in shown["findings"] if each["key"] == test["findings"][0]), ""
@@ -106,7 +104,6 @@ def public_report(stored: Json) -> Json:
 
 
 def redact_options(row: Any, stored: Json) -> Any:
-    """Returns the stored options as the present reader may see them."""
     return (
         keep_listed_fields(Options, redact_column(row, stored | {"calls": [], "known": None}), veil_of(row))
         if veil_of(row)
@@ -115,7 +112,6 @@ def redact_options(row: Any, stored: Json) -> Any:
 
 
 def redact_finding(row: Any, stored: Json) -> Any:
-    """Returns the stored finding as the present reader may see it."""
     if stored.get("kind") in _private.OF_ALERTS and hidden.known().hidden:
         run = Run.objects.defer("result").filter(pk=row.run_id).first()
         if not run or run.veil.alerts.hidden_labels:

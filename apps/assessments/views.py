@@ -141,7 +141,7 @@ def watch(request: HttpRequest, pk: int) -> HttpResponse:
 
 @require_POST
 def mark_stateless(request: HttpRequest, pk: int) -> HttpResponse:
-    """Marks the service as stateless, and has the plan's page plan again with the choices that it shows."""
+    """Marks the service as stateless, and tells the plan's page to plan again."""
     target = get_object_or_404(Target, pk=pk)
     target.stateless = True
     target.save(update_fields=["stateless", "updated_at"])
@@ -177,9 +177,9 @@ def detail(request: HttpRequest, pk: int) -> HttpResponse:
 
 @require_safe
 def progress(request: HttpRequest, pk: int) -> HttpResponse:
-    """Renders only the progress, or the whole assessment if more has changed than the page has `seen`.
+    """Renders the progress for htmx, or the whole assessment if the page's hash `seen` is out of date.
 
-    With `calls`, it is the table of calls, if that has changed since the event with this number.
+    With `calls`, an event number, it renders the table of calls if that has changed since the event.
     """
     assessment = _get_assessment(pk)
     if "calls" in request.GET:

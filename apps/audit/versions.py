@@ -61,7 +61,7 @@ def posted_version(request: HttpRequest) -> int | None:
 
 
 def refuse_stale(row: Model | None, seen: int | None) -> None:
-    """Raises Stale if the row's version is not the one that was `seen`. Without one, any save is allowed."""
+    """Raises Stale if the row's version is no longer `seen`. If `seen` is None, any save is allowed."""
     if row is not None and seen is not None and seen != (version := version_of(row)):
         edits = list(_edits_of(row).order_by("pk"))
         raise Stale(edits[seen:], version)
@@ -69,7 +69,7 @@ def refuse_stale(row: Model | None, seen: int | None) -> None:
 
 @contextmanager
 def lock_unless_stale(row: Model | None, seen: int | None) -> Iterator[None]:
-    """Opens a transaction in which no other save of the row can come first. Raises Stale."""
+    """Locks the row in a transaction for the block. Raises Stale if its version is no longer `seen`."""
     with transaction.atomic():
         if row is not None and seen is not None:
             type(row)._base_manager.select_for_update(no_key=True).filter(pk=row.pk).exists()

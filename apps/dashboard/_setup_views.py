@@ -54,7 +54,6 @@ class RecordingForm(forms.Form):
         return data | {"source": file.read(MAX_BYTES + 1) if file else text.encode()}
 
     def add_engine_error(self, error: EngineError) -> None:
-        """Shows each problem of the error at the field that caused it."""
         for problem in error.problems if isinstance(error, BadInput) else [Problem("url", str(error))]:
             field = problem.where.partition(".")[0]
             if field == "text":  # discovery's name for the address

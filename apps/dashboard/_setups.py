@@ -53,9 +53,9 @@ log = logging.getLogger(__name__)
 
 
 def begin_setup(url: str, source: bytes | None, by: User, team: Json | None = None) -> Setup:
-    """Adds the service unless it is known, after a GET of the address. Raises EngineError.
+    """Starts a set-up: requests the URL, adds its service if new, and reads the recording `source`. Raises EngineError.
 
-    `team` has the key of that name for the documents of new services.
+    `team` is merged into the document of each new service.
     """
     team = team or {}
     plain = survey.find(url)
@@ -262,7 +262,7 @@ def _send_heartbeats(held: QuerySet[Setup]) -> Iterator[None]:
 
 
 def _page_of_users(service: EngineTarget, entered_path: str) -> front_page.FrontPage:
-    """Returns the page that was entered if it works, and otherwise the page by which the service is checked."""
+    """Returns the page at `entered_path` if it works, and otherwise the page that the service's health check uses."""
     with suppress(Unreachable):
         entered = front_page.with_connection(service, path=entered_path)
         if entered_path and (page := front_page.find(entered, may_look_around=False)).is_good:

@@ -45,7 +45,7 @@ def find_sections(query: str, count: int) -> list[tuple[Section, str]]:
 
 
 def word_pattern(word: str) -> re.Pattern[str]:
-    """Matches the beginning of a word. A word in capitals is an abbreviation, so `HAR` does not find `harm`."""
+    """Returns a pattern for words that begin with `word`. Capitals mean an abbreviation: `HAR` skips `harm`."""
     return re.compile(
         rf"(?<![^\W_]){re.escape(word)}" + ("(?![a-rt-z])" if word.isupper() else ""), re.IGNORECASE
     )

@@ -27,9 +27,10 @@ def is_store(address: str) -> bool:
 
 
 def add_cluster(address: str, by: By, team: Json | None = None) -> tuple[Target, list[str]]:
-    """Adds the cluster at the address, and what elects its leader. Returns its service and some notes.
+    """Adds the cluster at the address, and any service that elects its leader. Returns the cluster and notes for the
+    user.
 
-    `team` has the key of that name for the document of that service. The others join its team.
+    `team` is merged into the cluster's document. The other services join its team.
     """
     with discovery.use_rights(address, by):
         extras.install([urls.kind_of(address)])
@@ -80,7 +81,7 @@ def _find_or_save_service(offer: discovery.Offer, by: By, team: Json) -> Target:
 
 
 def _update_selector(store: Target, found: Json, by: By) -> list[str]:
-    """Gives a store that was added earlier the pods or agents that it lacked, as before an upgrade of the chart."""
+    """Adds newly found pods or agents to a known store, as after a chart upgrade. Returns a note if that fails."""
     known, pods = store.to_engine(), found.get("selector", {}).get("kubernetes", {})
     if pods and not any(node.control for node in known.nodes):
         changes = {"selector": found["selector"], "entry": found.get("entry", ""), "nodes": found["nodes"]}
@@ -96,7 +97,7 @@ def _update_selector(store: Target, found: Json, by: By) -> list[str]:
 
 
 def _update_clients(store: Target, found: Connection, has_login: bool, by: By) -> list[str]:
-    """Gives a store that was added earlier what the URL has. Returns a note if that changes it."""
+    """Updates a known store with the URL's hosts, options and login. Returns a note if anything differs."""
     wanted = known = store.to_engine().connection
     if found.url_hosts:
         options = known.options | found.options

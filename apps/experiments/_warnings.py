@@ -48,12 +48,12 @@ def _warn_of_lax_limits(experiment: Experiment) -> Iterator[str]:
 
 
 def _limits_outage(expect: Expect) -> bool:
-    """Whether requests that fail during a fault can fail the run."""
+    """Returns whether requests that fail during a fault can fail the run."""
     floors = (getattr(expect, key) for key, measure in COMPARED_LIMITS.items() if measure == "availability")
     return expect.impact in IMPACTS[:-1] or any(floor and not floor.holds(0.0) for floor in floors)
 
 
 def _expects_outage(expect: Expect) -> bool:
-    """Whether the experiment accepts an outage, and tests how it ends."""
+    """Returns whether the experiment accepts an outage, and only tests how it ends."""
     ends = (expect.users_recover_after_rollback, expect.recover_after_rollback, expect.new_leader_within)
     return any(end is not None for end in ends)

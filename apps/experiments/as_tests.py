@@ -29,7 +29,7 @@ def is_scheduled(application: Target) -> bool:
 
 
 def redirect_to_list(experiment: Experiment, application: Target) -> HttpResponse:
-    """Answers a POST that has saved the experiment. The browser goes on to `add_to_list`."""
+    """Redirects the POST that has saved an experiment to `add_to_list`."""
     query = {"application": application.pk}
     address = reverse("experiments:add_to_list", args=[experiment.pk], query=query)
     return redirect(address, preserve_request=True)
@@ -37,7 +37,7 @@ def redirect_to_list(experiment: Experiment, application: Target) -> HttpRespons
 
 @require_POST
 def add_to_list(request: HttpRequest, pk: int) -> HttpResponse:
-    """Leads to the application's page. It asks first if the list's schedule would put data at risk."""
+    """Adds the experiment to the application's list, after a confirmation if its schedule would put data at risk."""
     experiment = get_object_or_404(Experiment.objects.select_related("target"), pk=pk)
     application, version = asked_application(request), experiment.current
     if application is None or version is None or experiment.archived:

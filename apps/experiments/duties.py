@@ -18,7 +18,7 @@ MAX_OFFERED = 30  # of each duty; YAML can name the others
 
 
 def duties_offered(service: Target) -> dict[str, str]:
-    """Returns the label of each word. It asks the nodes, if this host can reach them."""
+    """Returns a label for each duty that a fault can select, such as a group's coordinator. It asks the nodes."""
     if not kinds.facts_of(service.kind).duties or not (
         row := service_named(service.name, service.environment)
     ):

@@ -56,7 +56,7 @@ def _is_current(version: ExperimentVersion) -> bool:
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def has_moved(version: ExperimentVersion) -> bool:
-    """Returns whether a service has entered or left a zone or host that the version loses, in part or as a whole."""
+    """Returns whether services have moved into or out of a zone or host that the version's faults take down."""
     if "places" not in version.references:
         return False
     environment = version.experiment.target.environment.name
@@ -81,7 +81,7 @@ def _rewrite_text(version: ExperimentVersion) -> str:
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def follow_in_templates() -> None:
-    """Changes the saved templates in place, since they have no versions."""
+    """Updates the names of services and nodes in the saved templates, in place, since those have no versions."""
     for template in SavedTemplate.objects.all():
         document, keys, _ = references.follow(template.document, template.references, marks_lost=True)
         if document != template.document:

@@ -41,7 +41,7 @@ class StaleSave(Refused):
 
 
 def find_newer(experiment: Experiment, since: int | None) -> Newer | None:
-    """Returns the newest version if it is not `since`, or None if it is or `since` is None."""
+    """Returns the newest version if its number differs from `since`. Returns None if not, or if `since` is None."""
     if since is None or (current := experiment.current) is None or current.number == since:
         return None
     return Newer(current, since, experiment.versions.filter(number=since).first())

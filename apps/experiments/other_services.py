@@ -20,7 +20,7 @@ ASK = "Ask an administrator."
 
 
 def with_lost_services(definition: Definition, target: Target) -> Definition:
-    """Gives each lost zone or host the services of the application that have a node there. Raises BadInput."""
+    """Returns the definition with the services in each zone or host that it takes down. Raises BadInput."""
     if not definition.has_open_loss:
         return definition
     places = losses.open_places(definition.to_document()["faults"])

@@ -117,7 +117,7 @@ def confirm_experiment(
 
 
 def risks_to_confirm(experiment: Experiment, target: TargetRow, *, may_lose_data: bool = False) -> list[Risk]:
-    """Returns the risks that need confirming, or all if an assessment knows that its step `may_lose_data`."""
+    """Returns the experiment's risks to data that a user must confirm. With `may_lose_data`, that is all of them."""
     return [risk for risk in risks(experiment, target) if risk.needs_confirmation or may_lose_data]
 
 

@@ -49,7 +49,7 @@ def follow_guard_rails(environment: Environment) -> None:
 
 
 def check_oldest() -> None:
-    """Checks some of the experiments whose last check is oldest, such as those of an earlier release."""
+    """Checks again whether experiments can run, for up to `MAX_PER_TICK` of those checked longest ago."""
     now = timezone.now()
     is_due = Q(checked_at=None) | Q(checked_at__lt=now - MAX_AGE)
     is_due |= Q(checked_at__lt=now - MAX_AGE_OF_PROBLEM) & ~Q(problem="")

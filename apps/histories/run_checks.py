@@ -35,7 +35,7 @@ class Check(NamedTuple):
 
 
 def runs_with_data_checks() -> QuerySet[Run]:
-    """Returns the runs with a workload or with journeys' data checks. Of the latter, assessments add only failed ones."""
+    """Returns the runs with a workload or journeys' data checks. An assessment's run needs a workload or a failure."""
     of_journeys = HAS_EFFECTS & (LISTED | Q(verdict=Verdict.VIOLATED))
     with_workload = ExperimentVersion._base_manager.filter(document__has_key="workload")
     rows: QuerySet[Run] = Run.objects.filter(Q(version__in=with_workload) | of_journeys, archived=False)

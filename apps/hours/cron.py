@@ -76,7 +76,7 @@ def to_cron_line(line: str) -> str:
 
 
 def _is_cron(line: str) -> bool:
-    """Whether it has five fields, of which the minute and the hour are no words."""
+    """Returns whether the line has five fields, with no letter or colon in the minute and the hour."""
     parts = line.split()
     return len(parts) == len(FIELDS) and not re.search("[a-zA-Z:]", parts[0] + parts[1])
 

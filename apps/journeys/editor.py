@@ -72,9 +72,9 @@ class Editor:
         return self.secrets[int(numbered[1]) - 1]
 
     def journey(self, up: str = "") -> Any:
-        """Returns the document that was sent, with request number `up` moved one place up.
+        """Returns the posted journey as a document, with request number `up` moved one place up.
 
-        Raises BadInput, which has no problems if the fields already show them.
+        Raises BadInput, with an empty list of problems if the form's fields already show them.
         """
         if not self.form.is_valid() or not (self.as_yaml or self.requests.is_valid()):
             raise BadInput(
@@ -95,7 +95,6 @@ class Editor:
         return _substitute_in_json(data, _NUMBERED, self._number_to_secret)
 
     def show_problems(self, problems: Iterable[Problem]) -> None:
-        """Shows each problem at its field."""
         for problem in problems:
             part, _, rest = problem.where.partition(".")
             number, _, key = rest.partition(".")

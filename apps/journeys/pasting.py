@@ -35,7 +35,7 @@ def is_preselected(call: Call, paste: Paste) -> bool:
 
 
 def without_client_headers(call: Call) -> Call:
-    """Empties the headers that a journey never sends, so that a page can hold many calls."""
+    """Returns the call with empty values for the headers that no journey sends, so that a page can hold many calls."""
     needed = ("origin", "referer", "accept-language")
     headers = {
         name: "" if OF_THE_CLIENT.fullmatch(name) and name.lower() not in needed else text

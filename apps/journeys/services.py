@@ -182,7 +182,7 @@ def delete(row: Journey) -> str:
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def mark_deleted(service: Target) -> None:
-    """Marks the service in the journeys that use it, just before it is deleted."""
+    """Marks a service as deleted in the journeys that use it. Call it just before the deletion."""
     for row, name in _journeys_using(service):
         _replace_name(row, service, deleted.mark(name), None)
         _forget_results(row)
@@ -284,7 +284,7 @@ def try_once(checked: Checked, target: Target, *, by: By | None = None) -> trial
 
 
 def _end_pause(working: Definition, target: Target) -> None:
-    """Lets the monitor try a refused login again at once, since it has just worked."""
+    """Lets the monitor retry a journey at once whose login was refused, since that login has just worked."""
     for row in target.journeys.filter(name=working.name, refusal__isnull=False):
         if definition_of(documents([row])[0]) == working:
             _forget_results(row)
@@ -293,7 +293,7 @@ def _end_pause(working: Definition, target: Target) -> None:
 
 
 def prove(checked: Checked, target: Target, *, is_proposed: bool = False, by: By | None = None) -> "Proof":
-    """Sends several passes, corrects the journey and searches its effects. Raises an EngineError as `try_once` does."""
+    """Sends the journey several times, corrects it, and looks for the data that it stores. Raises EngineError."""
     from engine.journeys.recording import replay  # too slow for the start of every command
 
     service, document = target.to_engine(), checked.definition.to_dict()
@@ -316,7 +316,7 @@ def prove(checked: Checked, target: Target, *, is_proposed: bool = False, by: By
 
 
 def logged_errors(document: Json, target: Target, by: By | None) -> tuple[str, ...]:
-    """Sends a proved journey once more if there is a log to read. Earlier errors may be from before a correction."""
+    """Sends the final journey again, and returns the errors in the logs. Earlier ones may predate a correction."""
     journey = definition_of(document)
     if not (logging := _logs.services_to_read(journey, target, by)):
         return ()

@@ -32,7 +32,7 @@ def subscribed_routes(
 def routes_of_schedule(
     about: About, trigger: str, team: int | None, others: set[Route], is_change: bool
 ) -> set[Route]:
-    """Returns the destinations of the schedule behind `trigger`, without addresses that `others` have."""
+    """Returns the destinations that the schedule behind `trigger` notifies. One in `others` replaces any with its URL."""
     source, _, number = trigger.rpartition(" ")
     if not source.endswith("schedule") or not number.isdecimal():
         return set()

@@ -94,7 +94,7 @@ def parse_services(url: str) -> list[Any]:
 
 
 def host_of(service: Any) -> str:
-    """Returns the host that the service's URL names, or "" if a token may stand in its place."""
+    """Returns the host in the notification service's URL, or "" if that part may be a secret token."""
     host = str(getattr(service, "smtp_host", None) or service.host or "")
     with_host = ["{host}" in template for template in service.templates]
     if any(with_host) and (all(with_host) or service.port or "." in host or ":" in host):

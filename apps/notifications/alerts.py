@@ -48,7 +48,7 @@ def queue_closings(deliveries: Iterable[Delivery], at: datetime | None = None) -
 
 
 def resolve(subject: str, but: Collection[str] = ()) -> None:
-    """Resolves the alerts of notices whose key is `subject`, or begins with that word, except the keys in `but`."""
+    """Resolves the pager alerts whose key is `subject` or begins with that word, except the keys in `but`."""
     about = Q(key=subject) | Q(key__startswith=f"{subject} ")
     notices = Notice._base_manager.filter(PAGES, about).exclude(key__in=but)
     notices.filter(delivery=None).update(severity=Severity.INFO)  # which is resolved as soon as it is sent

@@ -32,7 +32,7 @@ def fold_notices(main: int, parts: Collection[int], others: Callable[[int], str]
 
 
 def _raise_severity(of_main: Sequence[Notice], of_parts: Sequence[Notice]) -> None:
-    """Gives the waiting notices of the main incident the severity and the event of the worst one that it stands for."""
+    """Raises the main incident's unsent notices to the severity and event of the worst notice that they replace."""
     waiting = [notice for notice in of_main if not notice.delivery_id]
     beginnings = [notice for notice in waiting if not notice.resolved]
     covered = [notice for notice in of_parts if beginnings and not notice.delivery_id and not notice.resolved]
@@ -48,7 +48,7 @@ def _raise_severity(of_main: Sequence[Notice], of_parts: Sequence[Notice]) -> No
 
 
 def _redundant_notices(of_parts: Sequence[Notice], severity_of_main: int) -> set[int]:
-    """Returns the keys of the waiting notices that add nothing. A part that has ended covers no open one."""
+    """Returns the keys of the parts' unsent notices that another notice covers. An ended part covers no open one."""
     ended = {notice.incident for notice in of_parts if notice.resolved}
     beginnings = [notice for notice in of_parts if not notice.resolved]
     kept = [notice for notice in beginnings if notice.delivery_id]

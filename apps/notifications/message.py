@@ -84,7 +84,7 @@ class Message:
         return "", next((body for body in bodies if fits("", body)), bodies[-1])
 
     def _ever_shorter_bodies(self) -> Iterator[list[Paragraph]]:
-        """Yields the body, longest first. Details go before names, and the most severe entries stay longest."""
+        """Yields ever shorter bodies. Details are dropped before titles, and the most severe entries stay longest."""
         if len(self.entries) == 1:
             (only,) = self.entries
             for text in _ever_shorter_texts(only.text):

@@ -89,7 +89,7 @@ def main_excerpt(result: Result, record: RunRecord | None) -> Entry | None:
 
 
 def _quotable_log_entry(result: Result, record: RunRecord | None) -> Iterator[Entry]:
-    """Yields the one log line that may be quoted. Its text comes from `result`, as `record` has hidden logs too."""
+    """Yields the best log line to quote, if any. Its text comes from `result`, as `record` has hidden logs too."""
     known = record.services if record else ()
     services = (
         Service(each.name, each.kind, len(each.nodes), each.depends_on, each.optional) for each in known

@@ -111,7 +111,7 @@ def _apply_rules(request: Request) -> None:
 
 
 def check_early(request: Request) -> None:
-    """Calls `check` for someone who has just asked for the start, and says in the error what did not start."""
+    """Calls `check` when a start is requested, and begins its error with "Run not started" or "Assessment not started"."""
     try:
         check(request)
     except Refused as error:
@@ -157,7 +157,7 @@ def _refuse_while_halted() -> None:
 
 
 def _refuse_other_lost_services(version: ExperimentVersion) -> None:
-    """Raises Refused if a lost zone or host has no node, or one of a service that the request does not cover."""
+    """Raises Refused if a zone or host to take down is empty, or may have services that the request does not cover."""
     if following.has_moved(version):
         raise Refused("Nodes have moved to another zone or host since the request.", "Start it again.")
     for word, services in version.references.get("places", {}).items():

@@ -39,7 +39,7 @@ def limit_to_consent(schedule: Schedule, planned: Planned) -> Planned:
 
 
 def with_agreed_writes(schedule: Schedule, wanted: Options, plan: Callable[[Options], Planned]) -> Planned:
-    """Plans the assessment. For a store, it has only health checks until a person allows test data."""
+    """Returns `plan(wanted)`, or a plan without test data if no user has allowed writing to the store."""
     planned = plan(wanted)
     if not agreed_kills.lacks_test_data(planned, _agreed_tokens(schedule, planned)):
         return planned
@@ -89,7 +89,7 @@ def apply_choices(schedule: Schedule, offered: Collection[str], ticked: Collecti
 
 
 def agree_to_fallbacks(schedule: Schedule) -> None:
-    """Extends a new consent to the stops that the live nodes turn out to need as a fallback."""
+    """Adds to a new schedule's consent the kills and stops that only a plan with the live nodes shows."""
     if more := {choice.token for choice in choices(schedule) if not choice.is_agreed}:
         schedule.agreed = sorted({*(schedule.agreed or ()), *more})
         schedule.save(update_fields=["agreed"])

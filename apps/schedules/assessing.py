@@ -68,7 +68,7 @@ def set_assessment(schedule: Schedule, data: Mapping[str, object], by: str) -> l
 
 
 def set_test_list(schedule: Schedule, data: Mapping[str, object], by: str) -> list[Problem]:
-    """Makes the schedule run the list of `data["application"]`, which is its consent. Returns any problems."""
+    """Makes the schedule run the list of `data["application"]`, and returns any problems. The list has the consent."""
     entry = data.get("application") or schedule.experiment.target
     if not isinstance(entry, Target):
         entry = find_service(str(entry), where="application")
@@ -83,7 +83,7 @@ def set_test_list(schedule: Schedule, data: Mapping[str, object], by: str) -> li
 
 
 def follow_list(test_list: ListOfTests, _by: By) -> None:
-    """Keeps the duration that status pages announce up to date."""
+    """Updates the duration of a changed list's schedule, which status pages announce."""
     if schedules := Schedule._base_manager.filter(test_list=test_list):
         schedules.update(duration=_duration_of(test_list))
 
@@ -156,7 +156,7 @@ def make_plan(schedule: Schedule, by: By) -> Planned:
 
 
 def make_way(schedule: Schedule) -> list[int]:
-    """Stops an earlier scheduled assessment of the service, where the schedule says so. Returns its number."""
+    """Stops the service's active scheduled assessments if the schedule replaces them, and returns their keys."""
     if schedule.busy != Schedule.Busy.REPLACE:
         return []
     active = Assessment.objects.filter(target=schedule.experiment.target, state__in=Assessment.ACTIVE)

@@ -60,7 +60,7 @@ def stop_schedules_without_user() -> None:
 
 
 def stop_at_new_risk(before: ExperimentVersion, after: ExperimentVersion) -> None:
-    """Turns off the schedules that run the experiment if a moved node puts data at risk that their users have not seen."""
+    """Turns off the experiment's schedules if a store has moved into the zone or host that it takes down, risking data."""
     lists = ListedTest.objects.listed().filter(experiment=after.experiment).values("test_list")
     schedules = Schedule.objects.filter(Q(experiment=after.experiment) | Q(test_list__in=lists), enabled=True)
     if not schedules.exists():

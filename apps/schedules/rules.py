@@ -25,7 +25,7 @@ class OpenIncident(Refused):
 
 
 def check(request: gate.Request, services: Sequence[Target]) -> None:
-    """Raises Refused if a schedule is behind the request, and may start nothing now."""
+    """Raises Refused if a schedule made the request, and its state, hours, a freeze period or an incident forbid a start."""
     trigger, assessment = request.trigger, assessment_behind(request.trigger)
     if assessment:  # whoever resumes it has decided anew
         unattended = Assessment.objects.filter(pk=assessment, resumed_by="")

@@ -30,7 +30,7 @@ class Update(NamedTuple):
 
 
 def for_saving(described: EngineTarget, instance: Target | None, *, from_form: bool) -> EngineTarget:
-    """Returns the service with its Docker engine or Kubernetes cluster fixed. Raises BadInput on a mismatch.
+    """Returns the service pinned to its Docker engine or Kubernetes cluster. Raises BadInput on a mismatch.
 
     A document that names no backend keeps the stored one. The form shows the stored one, so empty fields there mean
     the current context.
@@ -65,7 +65,7 @@ def remember(target: Target) -> None:
 
 
 def offered_update(target: Target) -> Update | None:
-    """Returns the move to the current context, if that has changed or no backend is stored yet, or else None."""
+    """Returns an offer to pin the service to the current Docker or Kubernetes context, or None if it needs none."""
     stored = target.to_engine()
     due = [one for one in backends.statuses(stored) if one.problem or not one.is_pinned]
     if not due or _is_elsewhere(target):

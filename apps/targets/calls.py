@@ -30,7 +30,7 @@ NOT_WATCHED = (
 
 @contextmanager
 def record_calls(target: Target) -> Iterator[call_learning.Watch]:
-    """Stores the calls that the traffic of this block causes. It knows all services, so that none is offered twice."""
+    """Watches the calls of the service during the block, and stores them. A known service is not offered twice."""
     with everything():
         names, rows = distinct_names(target.environment.name), complete()
         here = (row for row in rows if row.pk == target.pk or _is_here(row))
@@ -71,7 +71,7 @@ def offers(target: Target) -> list[Call]:
 
 
 def add(target: Target, id: str, by: By, login: Json | None = None) -> None:
-    """Adds the call with this id, and the calls that lead to it. Raises BadInput or Refused.
+    """Adds a suggested call to the map, with the calls that lead to it. Raises BadInput or Refused.
 
     `login` is for a new service that needs one. An empty one adds it with a check of its port.
     """

@@ -51,6 +51,6 @@ def is_hidden(key: int | None, team: int | None) -> bool:
 
 
 def as_team_of(target: Target) -> AbstractContextManager[None]:
-    """Returns a context that sees only what a viewer in the service's team sees, as shared output must."""
+    """Returns a context manager that limits queries to what a viewer in the service's team sees, for shared output."""
     places = frozenset({Place(target.team_id)})
     return seeing(Sight(places, places, frozenset()))

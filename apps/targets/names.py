@@ -63,7 +63,7 @@ def services_in(
 
 
 def keys_in(environment: str, names: Collection[str] | None = None) -> dict[str, int]:
-    """Returns the keys of `services_in`."""
+    """Returns the keys of the visible services that these names, or all names, mean in the environment, by name."""
     rows = Target.objects.only("name")
     return {name: row.pk for name, row in services_in(environment, names, rows).items()}
 
@@ -146,7 +146,7 @@ class _Uses:
         return keys
 
     def _add_named(self, keys: set[int]) -> set[int]:
-        """Adds the services that these depend on directly, or that their journeys call."""
+        """Returns these keys, with the services that they depend on directly or that their journeys call."""
         return (keys | _arrow_targets([*self._arrows, *self._of_journeys], keys)) & self.services.keys()
 
 

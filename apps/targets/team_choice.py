@@ -33,12 +33,12 @@ def add_field(form: forms.Form) -> None:
 
 
 def chosen(form: forms.Form) -> Json:
-    """Returns the key `team` for the document of a service, or nothing if the form had no choice."""
+    """Returns `{"team": NAME}` for a service's document, or {} if the form had no choice of team."""
     return {"team": form.data["team"]} if "team" in form.data else {}
 
 
 def of_service(target: Target) -> Json:
-    """Returns the key `team` for the document of a new service that belongs with `target`."""
+    """Returns `{"team": NAME}` for the document of a new service that joins the team of `target`."""
     return {"team": target.team.name if target.team else ""}
 
 

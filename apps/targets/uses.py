@@ -78,7 +78,7 @@ def uses_of(target: Target) -> Uses:
 
 @contextmanager
 def refusing_breaks(target: Target) -> Iterator[None]:
-    """Raises WouldBreak if the change within breaks something that worked. Use it in a transaction."""
+    """Raises WouldBreak if the block's change breaks a working use of the service. Use it in a transaction."""
     former_team, working = target.team_id, {use.row for use in _find_uses(target) if not use.problem}
     yield
     moved = target.team_id != former_team
@@ -94,7 +94,7 @@ def refusing_breaks(target: Target) -> Iterator[None]:
 
 
 def _problem_after_team_move(use: Use, target: Target) -> str:
-    """Returns what the move of the service to another team does to this use, or ""."""
+    """Returns why this use no longer works after the service has moved to another team, or ""."""
     if use.noun == "schedule":
         user = User.objects.filter(username=use.row.created_by).first()
         lacks_role = use.row.enabled and user and not user.has_perm("accounts.run", target)

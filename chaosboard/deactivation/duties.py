@@ -59,7 +59,7 @@ class Duty(ABC):
 
     @property
     def url(self) -> str:
-        """Returns the URL of the page that shows it, or ""."""
+        """Returns the URL of the page that shows this duty's row, or ""."""
         return ""
 
     def permits(self, successor: User) -> bool:
@@ -133,7 +133,7 @@ class AssessmentDuty(Duty):
         return _may_run(successor, [self.row.target])
 
     def hand_over(self, successor: User) -> None:
-        """Makes the successor its user. It does not count as resumed, so a scheduled one keeps its hours."""
+        """Makes the successor the assessment's user. That is no resume, so a scheduled one keeps its hours."""
         name, field = successor.username, "resumed_by" if self.row.resumed_by else "created_by"
         Assessment.objects.filter(pk=self.row.pk).update(operator=name, **{field: name})
         record(Entry.Action.CHANGED, "assessment", str(self.row), {field: [self.row.by, name]})
@@ -316,7 +316,7 @@ class OverviewLinkDuty(Duty):
         return str(self.row.get_period_display())
 
     def permits(self, successor: User) -> bool:
-        """Returns whether the link would show no more under the successor, since it shows all that its user owns."""
+        """Returns whether the successor owns no more than the link shows now. A link shows all that its user owns."""
         shown, owned = self.row.sight.seen, sight(successor, Role.OWNER).reached
         if owned is None:  # an administrator
             return shown is None

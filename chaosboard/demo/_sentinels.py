@@ -25,7 +25,7 @@ def add_sentinel_dependencies(documents: list[TargetDocument]) -> list[TargetDoc
 
 @contextmanager
 def slow_to_fail_over(documents: list[TargetDocument]) -> Iterator[None]:
-    """Gives the Sentinels among these services Valkey's default timeout, and restores theirs afterwards."""
+    """Sets the Sentinels' failure timeout to Valkey's slow default for the block, and then restores it."""
     service = next(document for document in documents if document["name"].endswith(SENTINELS))
     with ExitStack() as stack:
         for node in service["nodes"]:

@@ -21,7 +21,7 @@ CHUNK = 65536  # bytes
 
 
 def arrange_network(own: engine.Attrs, port: int) -> tuple[str, int]:
-    """Returns the address on which the web server must listen, so that it answers at the published `port`.
+    """Moves to the host's network if possible, and returns where the web server must listen to answer at `port`.
 
     A container with `--network NAME` stays there: Docker's name server answers only in that network.
     """

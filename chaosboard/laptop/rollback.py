@@ -63,7 +63,7 @@ def run_rollback_container(own: containers.Attrs, state: Path) -> Iterator[None]
 
 
 def watch(state: Path, lock: Path) -> None:
-    """Rolls back faults without a lease while `lock` is held, and all others when it is released."""
+    """Rolls back the faults whose lease has expired while `lock` is held, and all faults once it is released."""
     while files.is_locked(lock):
         overdue = time.monotonic() - HEAD_START
         _roll_back(

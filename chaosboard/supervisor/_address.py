@@ -24,7 +24,7 @@ def publish(state: Path, host: str, port: int) -> str:
 
 
 def _host_name_for_links(host: str) -> str:
-    """Returns a name that the dashboard accepts. On all interfaces, prefers one that other machines can open."""
+    """Returns a host name for links that ALLOWED_HOSTS accepts. For 0.0.0.0, prefers one that others can reach."""
     allowed = environment.texts("ALLOWED_HOSTS", ["*"])
     listed = [name for name in allowed if not name.startswith((".", "*"))]
     names = [parts.reached(host), *listed]

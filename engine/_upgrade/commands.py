@@ -41,7 +41,7 @@ class CommandSealer(Sealer):
             self._masks[quoted] = secrets.show_command(words)
 
     def _hidden_at(self, place: str, value: Any) -> Any:
-        """Hides a single changed argument if a secret had its position, since its command is not logged."""
+        """Hides a changed argument in the audit log if a secret was seen at its position in any command."""
         if (argument := _ONE_ARGUMENT.search(place)) and int(argument[1]) in self._secret_positions:
             return secrets.HIDDEN
         return super()._hidden_at(place, value)

@@ -36,7 +36,6 @@ class Answer(NamedTuple):
 
 
 def is_set() -> bool:
-    """Returns whether the environment gives the URL of an Alertmanager."""
     return bool(os.environ.get(URL, "").strip())
 
 

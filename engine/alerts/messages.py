@@ -24,7 +24,6 @@ class Sighting(TypedDict):
 
 
 def key_of(alert: Sighting) -> str:
-    """Returns a text that identifies the alert by its labels."""
     return json.dumps(alert["labels"], sort_keys=True)
 
 

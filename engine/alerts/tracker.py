@@ -65,9 +65,9 @@ class Tracker:
                 self._groups.setdefault(route.group, new).seen = answer.at
 
     def delivery_of(self, alert: Sighting, *, is_last: bool = False) -> Delivery:
-        """Returns the best outcome among the alert's routes.
+        """Returns the alert's best delivery state among its routes, such as sent, due or muted.
 
-        Call it after each answer. `is_last` says that none will follow.
+        Call it after each answer of Alertmanager. `is_last` says that none will follow.
         """
         now, receivers = self._now, tuple(alert.get("receivers", ()))
         if now.routing and receivers and now.routing.silent.issuperset(receivers):

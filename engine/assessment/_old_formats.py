@@ -2,9 +2,7 @@
 
 
 def is_risk(kind: str, sentence: str) -> bool:
-    """Returns whether a finding of format 3 is a risk. That format has no `class`, so only the sentence tells that a
-    single point had one node.
-    """
+    """Returns whether a finding of format 3, which has no `class`, is a risk, by its kind and sentence."""
     return kind == "blind-health-check" or (kind == "single-point" and " the only node of " in sentence)
 
 

@@ -24,7 +24,7 @@ class WeakSpot(NamedTuple):
 
 
 def places_to_test(services: Sequence[Target]) -> list[Place]:
-    """Returns the zones if there are at least two, and likewise the hosts."""
+    """Returns the services' zones and hosts, leaving out a kind of which there is only one."""
     return _keep_kinds_with_several(places.places_in(services))
 
 
@@ -62,7 +62,7 @@ def find_weak_spot(service: Service, lost: Collection[str], place: Place) -> Wea
 
 
 def warnings_of(services: Sequence[Service]) -> list[str]:
-    """Returns a sentence for each weak spot, and names the nodes that no loss of a zone or host would hit."""
+    """Returns warnings about services that depend on one zone or host, and about nodes with no known place."""
     words = sorted({word for service in services for own in service.places.values() for word in own})
     tested = _keep_kinds_with_several(list(filter(None, map(places.read_place, words))))
     found = []

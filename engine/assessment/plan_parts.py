@@ -37,7 +37,7 @@ MEMORY_LOST = "Data that is only in their memory is lost."
 
 
 def ending_verb_of(kind: str) -> str:
-    """Returns the verb for a fault that may end a node; "" for any other word."""
+    """Returns a verb such as `kills` for a kind of fault that may end a node, or else ""."""
     if kind not in faults.REGISTRY:
         return ""
     fault = faults.REGISTRY.get(kind)
@@ -66,7 +66,7 @@ def place_lost_in(question: str) -> places.Place | None:
 
 
 def registered_name(question: str) -> str:
-    """Returns the name of the question's file, which is `zone-lost` for each zone."""
+    """Returns the name under which a question is registered, such as `zone-lost` for `zone-lost:a`."""
     return question.partition(":")[0] if place_lost_in(question) else question
 
 
@@ -206,7 +206,7 @@ class Step(JsonObject):
 
     @property
     def lost_place(self) -> places.Place | None:
-        """Returns the zone or host that the step loses, if any. Each service's part has its own id in `questions`."""
+        """Returns the zone or host whose loss the step tests, or None."""
         return place_lost_in(next(iter(self.questions.values()), ""))
 
     @property
@@ -226,7 +226,7 @@ class Step(JsonObject):
         return self.key.removesuffix(SAFER_CLIENT)
 
     def question(self, fault: str) -> str:
-        """Returns the question of the fault with this id, or "". Each pulse, such as f0.2, asks the same."""
+        """Returns the question of the fault with this id, or "". A pulse, such as f0.2, counts as its fault."""
         return self.questions.get(fault.partition(".")[0], "")
 
     @property
@@ -269,7 +269,7 @@ class Step(JsonObject):
 
     @property
     def node_actions(self) -> list[tuple[str, str]]:
-        """Returns the verb and the service of each fault that ends nodes, as a warning words them."""
+        """Returns the verb and service of each fault that ends nodes, such as ("kills", "db"), for warnings."""
         return [
             ("deletes" if verb == "kills" and service in self.deletes_pods_of else verb, service)
             for _, verb, service in self.endings
@@ -297,7 +297,7 @@ class Step(JsonObject):
 
     @property
     def reach(self) -> str:
-        """Says that a step about calls pauses or stops the dependency, which hits all its callers; "" otherwise."""
+        """Returns a warning if a step about calls pauses or stops the dependency for all callers, or ""."""
         if not self.key.startswith(ALL_CALLS):
             return ""
         kinds = [faults.find_fault_class(key) for fault in self.document.get("faults", ()) for key in fault]
@@ -446,7 +446,7 @@ class Plan(JsonObject):
     objectives: Annotated[Objectives, "that its questions must meet"] = field(default_factory=Objectives)
 
     def __post_init__(self) -> None:
-        """Takes the objectives from the store's setup, where plans of earlier releases have them."""
+        """Moves the limit for lost writes to `objectives`. Plans of earlier releases have it in `store`."""
         if not self.objectives and self.store and self.store.max_lost_writes:
             object.__setattr__(self, "objectives", Objectives(max_lost_writes=self.store.max_lost_writes))
 

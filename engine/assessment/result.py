@@ -145,7 +145,7 @@ class Finding(JsonObject):
         return Case(**{each.name: getattr(self, each.name) for each in fields(Case)}), *self.other_cases
 
     def split_by_case(self) -> list[Self]:
-        """Returns the finding as each of its faults showed it alone."""
+        """Returns one copy of the finding for each fault that showed it."""
         return [replace(self, **vars(case), other_cases=()) for case in self.cases]
 
     def is_closed_by(self, cleared: Sequence["Cleared"]) -> bool:
@@ -214,8 +214,8 @@ class Cleared(JsonObject):
     def closes(self, finding: Finding, *, is_same_test: bool | None = None) -> bool:
         """Returns whether this fault repeats the one that showed the finding, and proves its fix.
 
-        Only in the same test may it end sooner, because its condition was met sooner. An assessment's finding counts as
-        the same test by default.
+        It must last as long as the original, unless it is the same test or the finding is about a timeout. An
+        assessment's finding counts as the same test by default.
         """
         may_end_early = not finding.experiment if is_same_test is None else is_same_test
         may_end_early |= finding.is_about(rules.About.TIMEOUT)  # any call that was given up proves one

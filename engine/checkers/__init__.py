@@ -18,7 +18,7 @@ class Checker(ABC):
 
     @abstractmethod
     def check(self, history: History) -> Judgement:
-        """Times in the findings are monotonic ns, as in the history. Raises BadInput for an unknown operation."""
+        """Returns the verdict and findings, with times in monotonic ns. Raises BadInput for an unknown operation."""
 
     def live(self) -> OnlineChecker | None:
         """Returns a checker for a growing history, or None if only a whole one can be checked."""

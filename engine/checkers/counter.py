@@ -111,7 +111,7 @@ class _KeyCheck:
         }
 
     def _find_decreases(self, known: set[int]) -> list[Finding]:
-        """Finds reads that returned less than an earlier read, except the `known` ones."""
+        """Finds reads that returned less than an earlier read. `known` reads are already reported."""
         c = self.c
         read_end = c.completed[self.reads]
         by_end = np.argsort(read_end, kind="stable")

@@ -173,7 +173,7 @@ class _Check:
         return True
 
     def _get_shrinking_deadline(self) -> float:
-        """Returns the deadline for shrinking all counterexamples: as long again as the verdict took."""
+        """Returns the deadline for shrinking all counterexamples, set by how long the verdict took."""
         if self.shrinking_deadline is None:
             now = time.monotonic()
             self.shrinking_deadline = now + min(max(now - self.begin, MIN_SHRINKING), MAX_SHRINKING)
@@ -200,7 +200,7 @@ class _Check:
     # Certificates
 
     def _certify_all_but(self, done: set[int]) -> None:
-        """Replays an order of each key that zones or versions have judged; `done` are the keys that were searched."""
+        """Confirms each key's pass by replaying an order of its operations. Skips the keys in `done`."""
         if not self.spec.keyed:
             return
         keys = np.array([key for key in np.unique(self.c.key).tolist() if key not in done], np.int64)

@@ -87,7 +87,7 @@ class _ListAnalysis(Analysis):
         self._match_last_elements(begins)
 
     def _match_last_elements(self, begins: Ints) -> None:
-        """Finds the append of each read's last element. A list not given is a prefix of its key's longest."""
+        """Sets `last`: for each read, the append that wrote the last element of its list, or -1."""
         t = self.t
         begin = np.full(len(t.txn), -1, np.int64)  # by step: where its list begins in `t.elements`
         begin[t.given] = begins
@@ -280,7 +280,7 @@ class _ListAnalysis(Analysis):
         self._add_unread(reader[~has_next], read_key[~has_next], ordered[next_append[ordered] < 0])
 
     def _add_unread(self, reader: Ints, key: Ints, last: Ints) -> None:
-        """Orders the appends that no read shows after their key's `last` read append and its readers."""
+        """Adds edges to each append that no read shows, from its key's `last` read append and `reader`s."""
         is_unread = (self.order[:-1] < 0) & self.committed[self.append_txn] & ~self.broken[self.append_key]
         pairs = np.unique(np.stack([self.append_key[is_unread], self.append_txn[is_unread]]), axis=1)
         later = (pairs[1], pairs[0])

@@ -71,7 +71,7 @@ class Queue(Checker):
         return self._judgement(Verdict.HELD, headline, [])
 
     def _add_operations(self, history: History, finding: _WithRows) -> Finding:
-        """Replaces the rows of a finding by their operations, and tries every order of these."""
+        """Replaces a finding's rows by their operations. With `certify`, also tries all their orders."""
         ops = history.at(finding.pop("rows"))
         finding["operations"] = [describe_operation(op) for op in ops]
         if self.certify:
@@ -250,7 +250,7 @@ class _Sweep:
             yield empty, enqueue[(begin < self.end[empty]) & (end > self.start[empty])]
 
     def _search(self, deadline: float, why: str) -> tuple[Verdict, list[_WithRows]]:
-        """Searches for a linearization, if the history is short; `why` tells why the sweep has no verdict."""
+        """Falls back to searching a short history for a valid order. `why` is the reason for that."""
         self.why = why
         if len(self.rows) > MAX_SEARCHED:
             return Verdict.UNKNOWN, []

@@ -31,7 +31,7 @@ class RwRegister(Transactional):
         return analysis
 
     def complete(self, analysis: Analysis) -> bool:
-        """Tries likely orders of the versions: by the ends, starts and middles of the transactions. Then searches one."""
+        """Returns whether the versions can be ordered without a cycle: by time, or else by a search."""
         assert isinstance(analysis, _RegisterAnalysis)
         t = analysis.t
         end = np.where(t.end == NEVER, t.start, t.end)
@@ -138,7 +138,7 @@ class _RegisterAnalysis(Analysis):
         return reason, [*rows, int(self.t.txn[self.source[i]])], key
 
     def _find_versions(self) -> None:
-        """Sets `versions`, the final writes of committed transactions, and for each read the `own` one that follows."""
+        """Sets `versions`, the final committed writes, and `own`, each read's transaction's later one."""
         t = self.t
         versions = np.flatnonzero(self.is_final[:-1] & self.committed[t.txn])
         self.versions = versions[np.lexsort((t.txn[versions], t.key[versions]))]
@@ -169,7 +169,7 @@ class _RegisterAnalysis(Analysis):
         self.note("lost update", same, explain)
 
     def _add_edges(self) -> None:
-        """Adds the certain dependencies: a transaction that reads a version and writes makes the next."""
+        """Adds the dependencies between transactions that hold in every order of the versions."""
         t, graph = self.t, self.graph
         reads = np.flatnonzero(self.source >= 0)
         source, reader, key = self.source[reads], t.txn[self.reads[reads]], t.key[self.reads[reads]]
@@ -206,9 +206,8 @@ class _RegisterAnalysis(Analysis):
                 yield place
 
     def add_version_order(self, hint: Ints) -> bool:
-        """Orders the versions of each key by an order that the graph allows, those with a lower hint first.
-
-        If that makes a cycle, removes the edges again and gives False.
+        """Adds edges that order each key's versions, lower hints first. Returns False, and leaves the graph unchanged, if
+        that makes a cycle.
         """
         t, graph = self.t, self.graph
         mark = graph.mark()

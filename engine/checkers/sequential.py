@@ -192,7 +192,7 @@ def _is_sequential_per_process(c: Columns) -> bool:
 
 
 def _witnesses(order: ProgramOrder, edge: Edge) -> tuple[int, ...]:
-    """Returns the rows of one process that prove the order of two writes behind an edge, if any."""
+    """Returns two operations of one process that prove the write order behind an edge, or ()."""
     first = order.source_of(edge.source) if edge.kind == RW else edge.source
     if edge.kind not in (WW, RW) or first < 0:
         return ()
@@ -243,7 +243,7 @@ def _shrink_counterexample(spec: Spec, all_steps: Sequence[Step], deadline: floa
 
 
 def _with_sure(spec: Spec, all_steps: Sequence[Step], sure: set[int]) -> list[Step]:
-    """Returns the `sure` steps, plus as optional steps the other changes that could explain an answer."""
+    """Returns the steps at the positions `sure`, and as optional ones the writes they may need."""
     kept = [
         step if i in sure else replace(step, optional=True)
         for i, step in enumerate(all_steps)

@@ -100,9 +100,7 @@ def ages_of(history: History, spec: str) -> Ages | None:
 
 
 def _ages_by_time(c: Columns, reads: Ints, writes: Ints, possible: Ints, pairs: Ints) -> Ages:
-    """Computes the reads' ages from times. `possible` are the writes that may have happened, `pairs` their keys and
-    values.
-    """
+    """Computes the reads' ages without versions. `pairs` has the key and value of each `possible` write."""
     is_initial = c.result[reads] == NONE
     is_known = np.zeros(len(reads), bool)
     write_end = np.full(len(reads), -1, np.int64)  # of the write whose value each read gave

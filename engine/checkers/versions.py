@@ -212,7 +212,7 @@ class VersionOrder:
         return findings
 
     def _check_times(self) -> None:
-        """Finds operations that began after the end of another one that comes behind them."""
+        """Finds operations that began after one with a later place in the version order had ended."""
         c = self.c
         rows = self.rows
         if not len(rows):

@@ -72,7 +72,7 @@ def outcome(error: WireError) -> Failed | Unknown:
 
 @contextmanager
 def changing_nothing() -> Iterator[None]:
-    """Surrounds a request that only reads. It then raises Failed where its answer is lost or comes too late."""
+    """Turns a lost or late answer into Failed, for a request that only reads and so has no effect."""
     try:
         yield
     except Unknown as unknown:
@@ -113,7 +113,7 @@ class Dataset(ABC):
     _is_kept_by_record: ClassVar[bool] = False
 
     def follow(self, target: Target) -> None:
-        """Opens new sessions to the same nodes at their new addresses."""
+        """Makes future sessions use the nodes' new addresses in `target`."""
         self.target = target
 
     def place(self, number: int) -> Place:
@@ -121,7 +121,7 @@ class Dataset(ABC):
         return Place(len(self.target.nodes), number, self.use.placement)
 
     def pinned_to(self, node: str) -> Place:
-        """Returns the place of a session that asks only this node."""
+        """Returns a choice of nodes that always picks this node."""
         names = [each.name for each in self.target.nodes]
         return Place(len(names), names.index(node), "pinned")
 
@@ -172,10 +172,10 @@ class Dataset(ABC):
 
     @abstractmethod
     async def remove(self) -> None:
-        """Deletes all of it from the system. Raises Failed or Unknown."""
+        """Deletes the run's data from the service. Raises Failed or Unknown."""
 
     async def _remove_abandoned(self, operations: int) -> None:
-        """Deletes, without `prepare`, the data that another process wrote in at most so many `operations`."""
+        """Deletes the data of a dead run that made at most `operations` calls. Needs no `prepare`."""
         await self.remove()
 
     def _can_update(self) -> bool:
@@ -190,7 +190,7 @@ class Dataset(ABC):
         return False
 
     def data_place(self) -> DataPlace:
-        """Tells a person where the data is, in case it stays behind."""
+        """Returns where the data is, so that a person can remove it if it stays behind."""
         return DataPlace(f"the keys that begin with `{self.use.prefix}`")
 
 

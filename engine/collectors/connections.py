@@ -47,7 +47,7 @@ class Connections(Collector):
 
 
 class _Watch:
-    """Lists the descriptors in each poll. It reads the kernel's table only when a new socket has lasted for two."""
+    """Counts a process's connections. It reads the kernel's table only once a new socket lasts two polls."""
 
     def __init__(self, watched: WatchedNode) -> None:
         self._watched = watched

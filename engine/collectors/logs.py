@@ -211,7 +211,7 @@ class _NodeLog:
                 self._why_skipped = self._logs.file_problem
 
     def _own_code_folders(self) -> list[str]:
-        """Returns the node's own packages and folders, masked as a frame is: a folder named like a password stays."""
+        """Returns the node's own packages and folders, masked like the paths in a traceback to match them."""
         folders = (self._watched.mask(f"{each}/a.py").removesuffix("/a.py") for each in self._logs.folders)
         return sorted({*self._logs.own, *folders})
 

@@ -74,7 +74,7 @@ _NODES = {  # what the common drivers control
 
 
 def privileges_of(node: Node, where: str) -> list[Privilege]:
-    """Returns what the node's driver does with chaosboard's own rights. Raises BadInput."""
+    """Lists the driver's settings that use chaosboard's own rights. Raises BadInput."""
     own = control(node)
     return own.privileges(f"{where}.{node.control}") if own else []
 
@@ -106,12 +106,12 @@ def called_at(node: Node) -> list[str]:
 
 
 def selectors() -> dict[str, type[Selector]]:
-    """The selectors by the names of their drivers."""
+    """Maps each driver that can find nodes by itself to its selector class."""
     return {name: cls.finder for name, cls in REGISTRY if cls.finder}
 
 
 def selector_of(target: Target) -> Selector | None:
-    """The selector that finds the nodes of the service; None where they are listed. Raises BadInput."""
+    """Builds the service's selector, or returns None if it lists its nodes. Raises BadInput."""
     if not target.selector:
         return None
     name, params = next(iter(target.selector.items()))
@@ -122,7 +122,7 @@ def selector_of(target: Target) -> Selector | None:
 
 
 def find(target: Target) -> Target:
-    """The service with the nodes that its selector finds now; as it is where it has none.
+    """Returns the service with the nodes that its selector finds now, or unchanged without one.
 
     If nothing matches any more, the known nodes stay, without addresses. Raises BadInput for a wrong selector,
     EngineError where it can't be asked, and Refused where nothing, or one of its names, has never matched.
@@ -168,7 +168,7 @@ def follow(target: Target) -> Target:
 
 
 def driver_for(node: Node, needs: Needs) -> tuple[str, Driver]:
-    """The driver of `node` that offers all of `needs`, with its name; raises Refused saying why none does."""
+    """Returns (name, driver) of a driver of `node` that offers all `needs`, or raises why none does."""
     refused, deferred, ways = None, None, list(ways_of(needs))
     if node.portless:
         ways = [way for way in ways if INCOMING.isdisjoint(way)]
@@ -200,7 +200,7 @@ def driver_for(node: Node, needs: Needs) -> tuple[str, Driver]:
 
 @host_snapshot.once
 def why_not_supported(node: Node, needs: Needs) -> str:
-    """Why no driver of `node` offers `needs`; "" where one does."""
+    """Returns why no driver of `node` offers the capabilities in `needs`, or "" if one does."""
     try:
         driver_for(node, needs)
     except (BadInput, EngineError) as error:
@@ -252,13 +252,14 @@ def _build_unsupported_error(node: Node, ways: list[tuple[type, ...]]) -> Refuse
 
 
 def drivers_offering(needs: Needs) -> list[str]:
-    """The names of the drivers that offer all of `needs`, on some machine."""
+    """Returns the names of the drivers that implement `needs`, even if not on this host."""
     drivers: list[tuple[str, type]] = list(REGISTRY)  # mypy takes no narrower class for hashable
     return [name for name, cls in drivers if _has_methods(cls, needs)]
 
 
 @cache  # the editor asks for each fault, node and driver
 def _has_methods(driver: type, needs: Needs) -> bool:
+    """Returns whether the driver class has all methods of one of the alternatives in `needs`."""
     ways = [
         [name for capability in wanted for name in vars(capability) if not name.startswith("_")]
         for wanted in ways_of(needs)

@@ -32,7 +32,7 @@ class Address(QueuedPackets):
     def capture_queue(
         self, node: Node, peers: Sequence[Node], between: str, how: LinkDisturbance
     ) -> Captured:
-        """Raises Refused for an address that chaosboard or this host depends on."""
+        """Records which packets to delay. Raises Refused if chaosboard or its host needs the address."""
         addresses = resolve_node_ips(node)
         for address in addresses:
             if why := _why_protected(address, node.port):

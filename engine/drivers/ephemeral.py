@@ -183,7 +183,7 @@ class Ephemeral(RemoteDriver):
         return lines.get_or_open(self._key, start)
 
     def _target_container(self, pod: Object) -> tuple[str, str]:
-        """The name and the id of the container that faults hit. Raises Refused or Unreachable."""
+        """Returns the name and id of the container that faults hit. Raises Refused or Unreachable."""
         if pod["spec"].get("hostNetwork") or pod["spec"].get("hostPID"):
             raise Refused(
                 f"Pod {self._place.name} shares the network or the processes of its host, so the "
@@ -206,7 +206,7 @@ class Ephemeral(RemoteDriver):
         }
 
     def _active_container_name(self, pod: Object) -> str:
-        """The name of the ephemeral container that runs or starts; "" where there is none."""
+        """Returns the name of chaosboard's running or starting ephemeral container, or ""."""
         env = self._container_spec(pod)["env"][0]
         for container in pod["spec"].get("ephemeralContainers", ()):
             status = _container_state(pod, container["name"])
@@ -238,7 +238,7 @@ def _has_ended_with_container(pod: Object, captured: Captured) -> bool:
 
 
 def _first_entered_container(pod: Object) -> str:
-    """The container that chaosboard entered first. Undo records of earlier versions don't name it."""
+    """Returns the target of chaosboard's first ephemeral container. Old undo records lack it."""
     ours = (one for one in pod["spec"].get("ephemeralContainers", ()) if one["name"].startswith(PREFIX))
     return next((one.get("targetContainerName", "") for one in ours), "")
 

@@ -171,7 +171,7 @@ class Kernel(QueuedPackets):
         }
 
     def tell_apart(self, captured: Captured, how: PacketDisturbance) -> None:
-        """Raises Refused if the rules can't single out the requested traffic, or a port is protected."""
+        """Raises Refused if firewall rules can't single out the requested traffic, or a port is protected."""
         asked = how.get("ports", [])
         if spared := sorted({*asked} & {*captured["spared"]}):
             raise Refused(_vital_port_message(f"Port {spared[0]}"))
@@ -282,7 +282,7 @@ def _own_port(node: Node) -> int:
 
 
 def _refuse_vital_ports(captured: Captured) -> None:
-    """Raises Refused where the node's port keeps this host or chaosboard reachable: it is never cut."""
+    """Raises Refused if this host or chaosboard depends on one of the node's ports."""
     meant = {captured["port"], *captured["ports"]}
     if captured["shared"] and (both := sorted(meant & set(captured["spared"]))):
         raise Refused(
@@ -301,7 +301,7 @@ def _vital_port_message(what: str) -> str:
 
 
 def _can_port_match(port: int, captured: Captured, between: str) -> bool:
-    """Whether a cut of the port can hit packets: the node or a peer has it, or peers are on other hosts."""
+    """Returns whether blocking the port may hit packets: the node or a peer has it, or may have it."""
     if port in (*captured["bound"], captured["port"]):
         return True
     bound = captured["bound_there"]
@@ -318,7 +318,7 @@ def _remove_rules_and_shaping(mark: str) -> None:
 
 
 def _is_shapeable(captured: Captured) -> bool:
-    """Whether traffic control reaches the node's packets alone, and replaces no queueing discipline of others."""
+    """Returns whether traffic control would hit only this node, and replace nobody else's qdisc."""
     if captured["shared"] or captured["forwarded"] or not shaping.can_shape():
         return False
     entry = networks.path(captured["namespace"])
@@ -326,7 +326,7 @@ def _is_shapeable(captured: Captured) -> bool:
 
 
 def _check_can_shape(captured: Captured, how: PacketDisturbance) -> None:
-    """Raises Refused where traffic control would inject another fault than the packet queue does."""
+    """Raises Refused if traffic control can't inject this fault as the packet queue would."""
     name = captured["name"]
     if captured["shared"]:
         raise Refused(
@@ -365,12 +365,12 @@ def _is_in_namespace(pids: list[int], namespace: int) -> bool:
 
 
 def _has_own_processes(peer: Node, theirs: list[int], own: list[int]) -> bool:
-    """Whether the peer has other processes of this host than the node, now or when it is back."""
+    """Returns whether the peer is a separate process on this host, now or once it has restarted."""
     return theirs[0] != own[0] if theirs else peer.control in ("process", "systemd")
 
 
 def _is_local(peer: Node, pids: list[int], namespace: int) -> bool:
-    """Whether the peer's processes can be seen in that network, now or when it is back."""
+    """Returns whether the peer runs in this network namespace, now or once it has restarted."""
     return _is_in_namespace(pids, namespace) if pids else peer.control in ("process", "systemd")
 
 
@@ -382,7 +382,7 @@ def _must_block_by_connection(captured: Captured, how: PacketDisturbance) -> boo
 
 
 def _closed_to_all(captured: Captured, how: PacketDisturbance) -> list[tuple[str, int]]:
-    """Returns the addresses and ports of a node that is cut off from its clients too."""
+    """Returns the node's (address, port) pairs if clients are cut off too, or else []."""
     addresses = sorted({*captured["mine"], *captured["served"]}) if how.get("between") == "all" else []
     return [(address, port) for address in addresses for port in _own_ports(captured, how)]
 
@@ -393,7 +393,7 @@ def _own_ports(captured: Captured, how: PacketDisturbance) -> list[int]:
 
 
 def _source_addresses(peer: Node, pids: list[int], shared: int) -> list[str]:
-    """The addresses from which the peer sends: all of its own network namespace, else that of its address."""
+    """Returns the IPs that the peer sends from: all of its own network namespace, or else its address."""
     with contextlib.suppress(EngineError):  # the peer has just ended: use its address
         if pids and networks.namespace_inode(pids[0]) not in (networks.namespace_inode(), shared):
             return networks.addresses(f"/proc/{pids[0]}/ns/net") or resolve_node_ips(peer)
@@ -401,7 +401,7 @@ def _source_addresses(peer: Node, pids: list[int], shared: int) -> list[str]:
 
 
 def _ambiguous_addresses(own: list[str], peers: dict[str, list[str]]) -> list[str]:
-    """Addresses of peers that the node has too, or that every process of the host may send from (loopback)."""
+    """Returns the peers' addresses that can't identify them: the node's own, and loopback."""
     addresses = {a for theirs in peers.values() for a in theirs}
     return sorted(a for a in addresses if a in own or ipaddress.ip_address(a).is_loopback)
 

@@ -44,7 +44,7 @@ class Lab(Process):
         return records.named(state.root(), self.lab)
 
     def _why_not_node(self, node: Node, pid: int) -> str:
-        """Why the process is not the node: it is not in the network namespace of the node's address."""
+        """Returns why the address is no node of the lab or the process does not serve it, or ""."""
         record = self._record()
         seat = record.seat_at(node.host or self.at)
         if not seat or seat == CLIENTS:
@@ -157,7 +157,7 @@ class Lab(Process):
 
 
 def _affected_seats(captured: Captured, between: str) -> list[str]:
-    """The other places of the lab whose packets are disturbed: peers, clients or both."""
+    """Returns the lab members whose traffic with the node gets the fault: peers, clients or both."""
     if between == "peers":
         return list(captured["peers"])
     if between == "clients":

@@ -116,7 +116,7 @@ class Link(Driver):
 
 
 def _why_not_bind(host: str, port: int) -> str:
-    """Why no UDP socket can listen there; "" where one can."""
+    """Returns why a UDP socket can't bind to host:port, or "" if it can."""
     try:
         with socket.socket(
             socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_DGRAM

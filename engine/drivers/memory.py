@@ -33,7 +33,7 @@ class Memory(Driver):
         return Footprint.of([f"simulated {self._file(node.name)}"])
 
     def look(self, name: str) -> Json:
-        """The state of the node `name`: {"down": bool, "paused": bool}."""
+        """Returns the simulated node's state, such as {"down": True, "paused": False}."""
         return state.read(self._file(name)) or {}
 
     def why_not_running(self, node: Node) -> str:

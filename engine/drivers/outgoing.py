@@ -35,7 +35,7 @@ class Way(Protocol):
         """Records how to reach the calls, or returns None if they don't pass this way. May raise Refused."""
 
     def begin(self, captured: Captured, mark: str) -> str:
-        """Puts in place what takes the orders. Returns what the node notices of that, or ""."""
+        """Sets up the interception of the calls. Returns a note on side effects for the node, or ""."""
 
     def act(self, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
         """Intercepts the calls while `alive()`. It runs in the actor, if `begin` starts one."""
@@ -47,7 +47,7 @@ class Way(Protocol):
         """Removes what `begin` has put in place. Idempotent."""
 
     def left(self, captured: Captured, mark: str) -> str:
-        """What `end` has not removed, in words."""
+        """Describes what `end` has failed to remove, or returns ""."""
 
 
 # In the order in which they are tried
@@ -181,7 +181,10 @@ class Outgoing(Driver):
 
 @host_snapshot.once
 def way_of(node: Node) -> str:
-    """The best way to the node's calls now: exec, kernel, link, remote or down; "" where there is none."""
+    """Returns how faults would intercept the node's outgoing calls: "exec", "kernel" or "link".
+
+    It is "remote" for a node on another host, "down" if it isn't running, and "" if no driver can.
+    """
     try:
         if not isinstance(driver_for(node, Calls)[1], Outgoing):
             return "remote"

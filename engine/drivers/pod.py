@@ -129,7 +129,7 @@ class Pod(Driver):
         """Does nothing: the kubelet starts the container."""
 
     def works(self, node: Node, captured: Captured) -> ReadBack:
-        """Verifies only that the container is released. The run's own host waits for the pod to be ready."""
+        """Verifies only that the container is no longer held. The run's host waits for the pod to be ready."""
         return self.unpaused(captured)
 
     def _main(self) -> int:
@@ -163,7 +163,6 @@ class Pod(Driver):
 
 
 def pids_in(id: str) -> list[int]:
-    """The processes of this host that run in the container with this id."""
     return [pid for pid in psutil.pids() if _is_inside(pid, id)]
 
 

@@ -71,7 +71,7 @@ class Process(RestartableProcess):
 
     @host_snapshot.once
     def _launch(self, node: Node, pid: int) -> respawn.Launch | None:
-        """How the process is started again; None where that is left to its supervisor or to the parent of a worker.
+        """Returns how to restart the process, or None if its supervisor or parent does that.
 
         Raises Refused where it could not be started again as it was.
         """
@@ -125,7 +125,7 @@ class Process(RestartableProcess):
         return "" if shutil.which(path) else f"There is no program {program} on this host."
 
     def prepare(self, node: Node) -> bool:
-        """Starts the `command` where there is one and it does not run."""
+        """Starts `command` if it is set and not yet running. Returns whether it did."""
         if not self.command:
             return False
         try:
@@ -150,7 +150,7 @@ class Process(RestartableProcess):
             return True
 
     def release(self, node: Node) -> None:
-        """Ends what `prepare` started, and leaves none of its output unmasked."""
+        """Stops the process that `prepare` started, and deletes or masks its output file."""
         if self.command:
             output = self._pid_file_path().with_suffix(".log")
             try:
@@ -212,7 +212,7 @@ class Process(RestartableProcess):
 
     @host_snapshot.once
     def may_restart_unhealthy(self, node: Node) -> bool:
-        """Returns whether the process has a supervisor. One that also started chaosboard is a test or terminal."""
+        """Returns whether the process has a supervisor, other than a terminal or test that runs chaosboard."""
         supervisor = successors.supervisor_of(successors.capture([identity(self.find(node))]))
         return supervisor > 0 and supervisor not in processes.ancestors(os.getpid())
 

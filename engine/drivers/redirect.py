@@ -84,7 +84,7 @@ class Redirect(QueuedPackets):
         return Kernel().capture_queue(node, peers, between, how) if _is_in_host_network(node) else None
 
     def standing(self, captured: Captured) -> str:
-        """The mark of the redirect that stands in front of this port for a whole run; "" where none does."""
+        """Returns the mark of the redirect that covers this port for the whole run, or ""."""
         redirects = networks.inside(_namespace_path(captured), nft.redirects)
         return next(
             (mark for mark, port, _ in redirects if port == captured["port"] and self.stands(mark)), ""
@@ -97,7 +97,7 @@ class Redirect(QueuedPackets):
         return False
 
     def can_delay_packets(self) -> bool:
-        """Whether latency needs no link proxy, so that no connection is reset for it."""
+        """Returns whether the packet queue can add latency, which unlike a proxy resets no connection."""
         return packet_queue.available()
 
     # The work of an actor, as long as `alive()`. The proxy is not there on every system.
@@ -248,7 +248,7 @@ def run_in_networks(captured: Captured, work: Callable[[], T], *, everywhere: bo
 
 
 def _container_port(node: Node, listening: list[int]) -> int:
-    """The port within the container at which clients of the node arrive, also where its engine published another."""
+    """Returns the node's port inside its container, which may differ from the published one."""
     _, port = split_address(node.own_address)
     if port in listening:
         return port

@@ -147,7 +147,7 @@ class Systemd(Driver):
         systemctl.run_systemctl(self.user_manager, *arguments)
 
     def _pids(self, unit: dict[str, str]) -> list[int]:
-        """Its processes, the main one first."""
+        """Returns the unit's pids, the main one first."""
         main = int(unit["MainPID"] or 0)
         inside = systemctl.pids(unit["ControlGroup"])
         return sorted({*inside, main} - {0}, key=lambda pid: (pid != main, pid))
@@ -227,12 +227,12 @@ class Systemd(Driver):
             systemctl.start(self.user_manager, captured["unit"])
 
     def _is_active_but_empty(self, unit: dict[str, str], captured: Captured) -> bool:
-        """Whether the unit has lost all its processes and is active all the same, as with RemainAfterExit=."""
+        """Returns whether the unit counts as active though it has lost all processes, as with RemainAfterExit=."""
         same = unit["InvocationID"] == captured.get("invocation")
         return same and unit["SubState"] == "exited" and bool(captured["family"]) and not self._pids(unit)
 
     def keep_down(self, captured: Captured, alive: Callable[[], bool]) -> None:
-        """Tells systemd to stop the unit once its main process is killed: Restart= does not count then."""
+        """Stops the unit once its main process is killed, so that Restart= does not bring it back."""
         while alive():
             killed = all(status(process) == "gone" for process in captured["family"][:1])
             if killed and not self._is_down():
@@ -244,7 +244,7 @@ class Systemd(Driver):
         self._order("stop", "--job-mode=ignore-dependencies", captured["unit"])
 
     def let_restart(self, captured: Captured) -> None:
-        """Nothing to do: `start` tells systemd to start it."""
+        """Does nothing, since `start` has systemd start the unit."""
 
     def running(self, node: Node, captured: Captured) -> ReadBack:
         unit = self._show()
@@ -345,7 +345,7 @@ class Systemd(Driver):
 
 
 def _runtime_limit_files(unit: dict[str, str]) -> list[str]:
-    """The files of limits that `systemctl set-property --runtime` writes."""
+    """Returns the unit's drop-in files with limits from `systemctl set-property --runtime`."""
     names = tuple(f"/50-{name}.conf" for name in LIMITS)
     folders = (".control/", "/systemd/transient/")
     return [p for p in unit["DropInPaths"].split() if any(f in p for f in folders) and p.endswith(names)]

@@ -35,7 +35,7 @@ class Toxiproxy(Driver):
         split_address(self.api)
 
     def why_not_inject(self, node: Node) -> str:
-        """Why the proxy must not be used: it is not there, is disabled, or somebody else's toxics are on it."""
+        """Returns why the proxy can't be used (missing, disabled, or with foreign toxics), or ""."""
         try:
             proxy = self._ask("GET")
         except EngineError as error:
@@ -72,7 +72,7 @@ class Toxiproxy(Driver):
         return f"the proxy {self.proxy}, {proxy['listen']} → {proxy['upstream']}" if proxy else ""
 
     def footprint(self, node: Node) -> Footprint:
-        """The socket of the proxy, on the host of the API unless it is bound to one address."""
+        """Identifies the proxy's socket. A wildcard or loopback address stands for the API's host."""
         if (proxy := self._ask("GET")) is None:
             return Footprint()
         host, _, port = proxy["listen"].rpartition(":")

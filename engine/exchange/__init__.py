@@ -92,7 +92,7 @@ def _note_other_documents(parts: Sequence[Part], taken: Sequence[Part]) -> list[
 
 
 def _load_own_export(text: str, known: Iterable[Target] | None, target: str) -> ExperimentDocument:
-    """Loads an experiment that chaosboard exported, on the `known` services, or with None on its own."""
+    """Loads an experiment that chaosboard exported. It keeps its own services only if `known` is None."""
     experiment = Experiment.from_dict(*document.load(text))
     if known is not None:
         experiment = replace(experiment, targets=(), target=target or experiment.target)

@@ -77,7 +77,7 @@ class Log:
             self._session.send("Fetch.continueRequest", which)
 
     def _copy_headers(self, response: "Response") -> None:
-        """Copies the headers as sent. A held answer lacks Set-Cookie, and its request has later cookies."""
+        """Copies the headers as sent, since a paused response lacks Set-Cookie and shows later cookies."""
         from playwright.sync_api import Error
 
         request, headers = response.request, list[Headers]()

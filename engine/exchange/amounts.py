@@ -73,7 +73,7 @@ def _unreadable_error(part: Part, what: str) -> NotKept:
 
 
 def split_delay(key: str, delay: float, jitter: float) -> tuple[Json, str]:
-    """Returns the parameters of `latency` and a note. chaosboard delays both directions, so each gets half."""
+    """Returns the parameters of `latency` and a note. A one-way delay is halved, as both ways get it."""
     params = {"delay": units.show(delay / 2, "duration")}
     if jitter:
         params["jitter"] = units.show(jitter / 2, "duration")
@@ -85,7 +85,7 @@ def split_delay(key: str, delay: float, jitter: float) -> tuple[Json, str]:
 
 
 def split_share(part: Part, default: str = "") -> tuple[Json, str]:
-    """Splits a one-way share of packets over both directions, so as many round trips are hit. Adds a note."""
+    """Returns the two-way share of packets that hits as many round trips as a one-way one, and a note."""
     one_way = percent(part, default) / 100
     each = math.floor((1 - math.sqrt(1 - one_way)) * 1e5 + 1e-6) / 1e5
     before, after = units.show(one_way, "share"), units.show(each, "share")

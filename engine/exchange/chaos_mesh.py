@@ -97,7 +97,7 @@ def _read_fault(kind: str, spec: Part, home: str) -> Begin:
 
 
 def _read_outgoing_fault(spec: Part, home: str) -> Outgoing | None:
-    """Converts a NetworkChaos with a destination to a fault with `to`, or None unless all has an equivalent."""
+    """Converts a NetworkChaos with a destination to a fault with `to`. None if a key has no equivalent."""
     keys = [key for key in ("target", "externalTargets") if spec[key]]
     try:
         fault, params, note = _convert_network_action(
@@ -130,7 +130,7 @@ def _convert_network_action(spec: Part, action: str, direction: str) -> tuple[st
 
 
 def _peers(spec: Part, victim: Victim, home: str) -> Json:
-    """Returns the `target` of a NetworkChaos, with a namespace if the victim's would be the wrong default."""
+    """Returns a NetworkChaos's `target`, with its namespace spelled out where the default would differ."""
     if spec["action"].text() != "partition" and spec["direction"].means("from", "both"):
         raise NotKept(f"direction {spec['direction'].text()} would change the pods of target too.")
     target = Part(spec["target"].take())
@@ -146,7 +146,7 @@ def _peers(spec: Part, victim: Victim, home: str) -> Json:
 
 
 def _victims(spec: Part, home: str) -> tuple[Victim, str]:
-    """Returns the pods that a spec selects, and how many of them are hit."""
+    """Returns the pods that a spec selects, and how many of them are hit, such as "one" or "50%"."""
     selector = spec["selector"]
     if named := selector["pods"].entries():  # Chaos Mesh then ignores the other keys
         victim = Victim.of([pods.pods(one.key, name=name) for one in named for name in one.texts()])

@@ -86,7 +86,7 @@ class _Reader:
     # Probes
 
     def _read_probe(self, raw: Part, *, steady: bool) -> None:
-        """Adds an HTTP probe to the draft. One in the method then runs all the time, like the steady state's."""
+        """Adds an HTTP probe to the draft. It runs all the time, even if the file ran it only once."""
         probe = self._resolve_ref(raw)
         if probe is not raw:
             if raw["tolerance"].value == probe["tolerance"].value:
@@ -187,7 +187,7 @@ class _Reader:
         return bool(found)
 
     def _read_rollback(self, raw: Part) -> None:
-        """Matches a rollback to its fault. Only a function of an extension needs it: faults have their own."""
+        """Matches a rollback to its fault. It is kept only for extension functions: faults undo themselves."""
         rollback = self._resolve_ref(raw)
         effect = _effect(rollback)
         if isinstance(effect, Begin) and effect.victim:  # as in scaling up again, or a restart
@@ -208,7 +208,7 @@ class _Reader:
         self.calls.remove(pair)
 
     def _end_step_now(self, step: Step) -> Step:
-        """Ends the step now if nothing else has. An instant fault lasts no longer than the default."""
+        """Returns the step, ended now if it has no end. A kill or restart lasts at most DEFAULT_DURATION."""
         lasted = self.now - step.at
         if step.seconds is not None or lasted <= 0:
             return step
@@ -249,6 +249,6 @@ def _title(activity: Part) -> str:
 
 
 def _timeout(probe: Part) -> float | None:
-    """Returns a probe's timeout in seconds. Two, to connect and to read, are added up."""
+    """Returns a probe's timeout in seconds, or None. A connect and a read timeout are added up."""
     given = probe["provider"]["timeout"] or probe["timeout"]
     return sum(amounts.seconds(one, "0") for one in given.items() or [given]) or None

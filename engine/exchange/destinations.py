@@ -41,9 +41,8 @@ class Peers:
     def to(
         self, caller: Target | None, services: Sequence[Target], picked: Sequence[Node]
     ) -> tuple[str, str]:
-        """Returns the fault's `to` and a note on what it spares. Raises NotKept if no port is known.
-
-        `picked` are further nodes of the services, which the file selects as pods.
+        """Returns the fault's parameter `to` for these peers, and a note. Raises NotKept if no port is known. `picked`
+        are further nodes, which the file selects as pods.
         """
         others = [service for service in services if not caller or service.name != caller.name]
         addresses = [

@@ -170,7 +170,7 @@ class Draft:
         self.left_out.append(Problem(where, why, line))
 
     def note(self, part: Part, why: str) -> None:
-        """Lists a whole part of the file as left out, which accounts for its variables too."""
+        """Lists a whole part of the file as left out, and marks it and its variables as read."""
         part.filled()
         self.leave_out(part.where, why, part.line)
 
@@ -201,7 +201,7 @@ class Draft:
         self.checks.append(check)
 
     def close(self, *documents: Part) -> "Draft":
-        """Lists what is unread in the documents, and the variables and durations that the file leaves open."""
+        """Finishes and returns the draft, with notes on unread keys, unset variables and missing durations."""
         for part in documents:
             self.left_out += part.rest()
         for name in (self.name, *(check.name for check in self.checks)):

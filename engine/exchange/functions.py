@@ -185,7 +185,7 @@ def _istio_reader(fault: str, params: Callable[[Part], Json]) -> Reader:
 
 
 def _machine_reader(begin: Callable[[Part], Begin]) -> Reader:
-    """Returns a reader of a machine action that ends by itself. It refuses unknown arguments, which may narrow it."""
+    """Returns a reader of a timed action on machines. It refuses unknown arguments that may narrow it."""
 
     def read(arguments: Part) -> Effect:
         effect = begin(arguments)

@@ -124,7 +124,7 @@ def _node_memory(env: Environment) -> Json:
 
 
 def _absolute_size(size: Part, percentage: Part, unit: int) -> int:
-    """Returns a size on a disk in bytes. Raises NotKept for a percentage, which Litmus prefers and defaults to."""
+    """Returns a size on a disk in bytes. Raises NotKept if Litmus would use a percentage instead."""
     if amounts.percent(percentage, "0") or not (taken := amounts.size(size, "0", unit)):
         raise NotKept(f"can't size it by {percentage.key}. Set only {size.key}.")
     return taken
@@ -164,7 +164,7 @@ def _partition(env: Environment) -> Json:
 def read_destinations(kind: Kind, params: Json, env: Environment) -> Outgoing | None:
     """Returns the fault limited to the DESTINATION_ hosts and ports, or None without any.
 
-    Litmus hits the traffic to any of the hosts, and to any of the ports. `to` is within both.
+    Litmus hits traffic that matches a host or a port. The imported fault needs both to match.
     """
     keys = [f"DESTINATION_{name}" for name in ("IPS", "HOSTS", "PORTS")]
     if kind.fault not in ("latency", "loss", "corrupt", "isolate") or not any(env[key] for key in keys):

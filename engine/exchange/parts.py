@@ -160,7 +160,7 @@ class Part:
         return [_text(item) for item in value]
 
     def name(self, default: str = "") -> str:
-        """Returns a value that only names something as text, or `default`. Unlike `text`, it refuses no value."""
+        """Returns the value as text, or `default` if it is empty, a list or a mapping. Unset variables stay."""
         return _text(self.filled()) if _text(self.value) else default
 
     def means(self, *values: str) -> bool:
@@ -206,7 +206,7 @@ class Part:
 
 
 def refuse(*parts: Part) -> None:
-    """Raises NotKept if something in these parts is unread. They narrow a fault, which would be wider without them."""
+    """Raises NotKept if these parts have unread keys, since ignoring those would widen the fault."""
     if keys := [found.key for part in parts for found in part.unread()]:
         raise NotKept(f"can't limit it by {join(keys)}.")
 

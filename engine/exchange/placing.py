@@ -38,7 +38,7 @@ class Placed:
 
 
 def place(draft: Draft, known: Iterable[Target] | None, target: str = "") -> Placed:
-    """Builds the experiment on `target` or another `known` service, or with None on those the file describes."""
+    """Builds the experiment for one of the `known` services, or if that is None, for those in the file."""
     left_out = list(draft.left_out)
     described = _describe_services(draft, left_out) if known is None else []
     services = [Target.from_dict(data) for data in described] if known is None else list(known)
@@ -140,7 +140,9 @@ def _place_steps(
 
 
 def _with_destination(step: Step, service: Target | None, services: Sequence[Target]) -> Step:
-    """Returns the step with `to`. A Chaos Mesh fault stays as it is if that is unknown or pods can't be entered."""
+    """Returns the step limited to its destination by `to`. A Chaos Mesh fault stays as it is if the destination is
+    unknown or its pods can't be entered.
+    """
     outgoing = step.outgoing
     in_pods = service and all(node.control == "kubernetes" and _deletes_pod(node) for node in service.nodes)
     if outgoing is None or (outgoing.optional and in_pods):

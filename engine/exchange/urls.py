@@ -80,7 +80,7 @@ def good_statuses(value: Any) -> Json:
 
 
 def json_condition(path: str, wanted: Any, count: Any = None) -> Json:
-    """Returns the probe's condition that a plain JSONPath such as `$.state` gives `wanted`, or {} for others."""
+    """Returns probe parameters that require `wanted` at a plain JSONPath such as `$.state`, or else {}."""
     if not (match := _PLAIN_PATH.fullmatch(path)) or count not in (None, 0, 1):
         return {}
     if isinstance(wanted, list) and len(wanted) == 1:

@@ -104,11 +104,11 @@ class Experiment:
 
     @property
     def has_open_loss(self) -> bool:
-        """Returns whether it loses a zone or a host, and does not know yet which services have a node there."""
+        """Returns whether a fault loses a zone or host without naming the services that have a node there."""
         return any(map(losses.is_open, self.faults))
 
     def with_lost_services(self, services: Iterable[Target]) -> "Experiment":
-        """Returns the experiment in which each open loss hits the `services` that have a node there. Raises BadInput."""
+        """Returns the experiment with each lost zone or host hitting the `services` there. Raises BadInput."""
         if not self.has_open_loss:
             return self
         return replace(self, faults=losses.resolve(self.faults, self.target, services))
@@ -275,7 +275,7 @@ def dependents(name: str, services: Sequence[Target]) -> list[str]:
 
 
 def with_timeouts(stored: ExperimentDocument) -> ExperimentDocument:
-    """Gives each probe without a `timeout` its default, marked so that the document keeps its meaning."""
+    """Gives each probe without a `timeout` its default, and marks that with `default_timeout`."""
     states = [state if "timeout" in state else _with_timeout(state) for state in stored["steady_state"]]
     return {**stored, "steady_state": states}
 
@@ -298,7 +298,7 @@ def _target_to_dict(target: Target) -> TargetDocument:
 
 
 def _fit_probes_to_service(states: Sequence[SteadyState], service: Target) -> list[SteadyState]:
-    """Gives the probes their service's timeout. By default, the first that can checks the entry address."""
+    """Gives the probes their service's timeout, and lets the first suitable one check its entry address."""
     first = next((state for state in states if state.can_check_entry), None) if service.entry else None
     chosen = (replace(s, entry=True) if s is first and s.entry is None else s for s in states)
     return [state.on(service) for state in chosen]

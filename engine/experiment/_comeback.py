@@ -31,7 +31,7 @@ def rehearse(fault: Fault, service: Target) -> None:
 
 
 def rehearse_remote_nodes(fault: Fault, service: Target) -> None:
-    """Checks the remote nodes that the fault would end. A run captures them too late for a refusal."""
+    """Checks in advance that the fault can end its remote nodes. The run itself would notice too late."""
     for node in fault.candidates(service):
         name, driver = driver_for(node, fault.required())
         if isinstance(driver, RemoteDriver) and name == node.control and ends_node(fault.required(), driver):

@@ -9,7 +9,7 @@ from engine.experiment.reader import MAX_DURATION
 
 
 def turn_indexes(steps: Sequence[Step]) -> list[int]:
-    """Returns for each step the index of the step that begins its turn."""
+    """Returns for each step the index of the step that it runs `during`, or else its own index."""
     firsts: list[int] = []
     for i, step in enumerate(steps):
         firsts.append(firsts[-1] if step.during and firsts else i)
@@ -28,7 +28,7 @@ def assign_start_times(steps: Sequence[Step], pause: float) -> tuple[Step, ...]:
 
 
 def longest_delay(steps: Sequence[Step]) -> float:
-    """Returns the seconds that the steps with `during` can add to those times."""
+    """Returns the most seconds by which steps with `during` can start later than planned."""
     awaited = (outer for outer, inner in pairwise(steps) if inner.during and outer.until)
     return sum(outer.duration - _shortest_wait(outer) for outer in awaited)
 

@@ -35,7 +35,7 @@ def bind_services(experiment: Experiment, known: Iterable[Target] = ()) -> Exper
 
 
 def link_nodes(experiment: Experiment) -> list[Node]:
-    """Returns the link proxies in front of the called services, as nodes without a driver for a run to open."""
+    """Returns the link proxies that a run must open in front of the called services, as driverless nodes."""
     called = (step.destination for step in bind_services(experiment).faults if step.destination)
     return [Node(n.name, n.address, n.upstream) for service in called for n in service.nodes if n.upstream]
 

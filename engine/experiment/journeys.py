@@ -84,8 +84,9 @@ def _apply_pace(journey: Journey, experiment: Experiment, services: Sequence[Tar
 
 
 def _free_name(name: str, taken: set[str], experiment: Experiment) -> str:
-    """Returns a name that is not taken: `Vote` beside a service `vote`, or `vote 2` where an assessment or an abort
-    condition refers to the journey.
+    """Returns a journey name that is not taken, such as `Vote` or `vote 2` beside a service `vote`.
+
+    A journey that an assessment or an abort condition refers to always gets a number.
     """
     numbered = (f"{name[:50]} {number}" for number in count(2))
     is_referred_to = experiment.pace or any(condition.of_journey for condition in experiment.abort_when)

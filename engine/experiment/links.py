@@ -48,7 +48,7 @@ def pairs(target: Target) -> list[Pair]:
 
 
 def carriers(target: Target, *, filters: bool = False) -> dict[Pair, Carrier]:
-    """Returns what could cut each direction (from, to) of each link.
+    """Returns the mechanism, such as a kernel rule, that could cut each direction (from, to) of each link.
 
     With `filters`, only what can also cut single ports, or answer the packets that it cuts.
     """

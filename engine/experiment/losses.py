@@ -24,12 +24,12 @@ MAX_NAMED = 8  # nodes in a sentence
 
 
 def is_open(step: Step) -> bool:
-    """Returns whether the step is a loss whose services are not known yet."""
+    """Returns whether the step loses a zone or host, and is not yet split into one step for each service."""
     return isinstance(step.fault, Loss)
 
 
 def split(steps: Iterable[Step], target: str) -> tuple[Step, ...]:
-    """Returns the steps with the parts of each loss that names its services."""
+    """Returns the steps, with each lost zone or host that names its services split into one step for each."""
     return tuple(part for step in steps for part in _parts_of(step, target))
 
 
@@ -67,7 +67,7 @@ def open_places(entries: Iterable[Json]) -> list[Place]:
 
 
 def name_services(entries: Iterable[Json], by_place: Mapping[str, Sequence[str]]) -> list[Json]:
-    """Returns the `faults` of a document with the services of each open loss. A key is a word such as `zone:a`."""
+    """Fills in the services of each lost zone or host in `faults`. `by_place` has keys such as `zone:a`."""
     completed = []
     for entry in entries:
         step = _loss_in(entry)
@@ -78,13 +78,13 @@ def name_services(entries: Iterable[Json], by_place: Mapping[str, Sequence[str]]
 
 
 def _loss_in(entry: Json) -> Step | None:
-    """Returns a step without its times if this entry of `faults` is a loss."""
+    """Returns a step without times if this entry of `faults` loses a zone or host, or else None."""
     name = next((key for key in entry if hasattr(find_fault_class(key), "with_services")), "")
     return Step(0.0, 0.0, name, build(FAULTS.get(name), entry[name])) if name else None
 
 
 def resolve(steps: Sequence[Step], target: str, services: Iterable[Target]) -> tuple[Step, ...]:
-    """Splits each open loss among those `services` that have a node in its place. Raises BadInput if none has."""
+    """Splits each lost zone or host into one step for each service there. Raises BadInput if there is none."""
     known = {service.name: service for service in services}
     resolved, problems = list(entries(steps, target)), []
     for i, step in enumerate(resolved):
@@ -105,17 +105,17 @@ def _group_by_entry(steps: Sequence[Step]) -> list[list[Step]]:
 
 
 def entry_numbers(steps: Sequence[Step]) -> list[int]:
-    """Returns for each step the position of its entry among the `entries`."""
+    """Returns for each step the index of the document's `faults` entry that it comes from."""
     return [i for i, parts in enumerate(_group_by_entry(steps)) for _ in parts]
 
 
 def first_part(steps: Sequence[Step], step: Step) -> str:
-    """Returns the id of the first part of the loss to which the step belongs, such as `f0`; "" for another fault."""
+    """Returns the id, such as `f0`, of the first step of the same lost zone or host, or "" for other faults."""
     return next((f"f{i}" for i, other in enumerate(steps) if step.loss and other.loss is step.loss), "")
 
 
 def entries(steps: Sequence[Step], target: str) -> tuple[Step, ...]:
-    """Returns one step for each entry of the document, so that a loss stands in place of its parts."""
+    """Returns one step for each entry of the document, joining the parts of each lost zone or host."""
     return tuple(_join_parts(parts, target) for parts in _group_by_entry(steps))
 
 

@@ -48,9 +48,7 @@ class Renaming:
         return entry if entry == DEPENDENTS else self._service(entry)
 
     def _steady_state(self, probes: dict[str, str], state: Json) -> Json:
-        """Renames a probe's service. If the probe is named after that, it records the new name in `probes` for the abort
-        conditions.
-        """
+        """Renames a probe's service, and the probe if it is named after it. Notes the new name in `probes`."""
         renamed = _change_values(state, service=self._service)
         kind = state["probe"] if isinstance(state["probe"], str) else next(iter(state["probe"]))
         before, after = (f"{one.get('service')} {kind}" for one in (state, renamed))

@@ -126,7 +126,7 @@ class Step:
     loss: Loss | None = None  # the lost zone or host of which it is the part in one service
 
     def goes_with(self, other: "Step") -> bool:
-        """Returns whether both are the same step, or parts of the same loss."""
+        """Returns whether both are the same step, or parts of the same lost zone or host."""
         return self is other or (self.loss is not None and self.loss is other.loss)
 
     def service_in(self, target: Target) -> Target:
@@ -138,7 +138,7 @@ class Step:
         return self.victim
 
     def naming_service(self, line: str) -> str:
-        """Adds the service to a description of the fault, unless that is the target. A part also names its loss."""
+        """Adds to a fault's description its service, unless that is the target, and any lost zone or host."""
         line = f"{line} in {self.service}" if self.service else line
         return f"lose {self.loss.place}: {line}" if self.loss else line
 
@@ -181,7 +181,7 @@ class Step:
         return replace(self.fault, **changed)
 
     def rehearse(self, target: Target) -> None:
-        """Checks every node that the fault may hit now; raises Refused or Unreachable where an injection would be."""
+        """Checks without injecting that the fault would work on each node. Raises Refused or Unreachable."""
         target = self.service_in(target)
         try:
             for name in target.plug_ins:

@@ -12,6 +12,6 @@ def awaits_timeouts(experiment: Experiment, step: Step) -> bool:
 
 
 def may_wait(experiment: Experiment) -> bool:
-    """Returns whether requests may outlast their timeout. Not if a journey can abort the run: it would fail late."""
+    """Returns whether requests may outlast their timeout, which holds unless a journey can abort the run."""
     names = {journey.name for journey in experiment.journeys}
     return names.isdisjoint(condition.probe for condition in experiment.abort_when)

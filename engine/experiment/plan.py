@@ -130,7 +130,7 @@ def plan(experiment: Experiment, target: Target, seed: str = "", leader: str | N
 
 
 def notes(experiment: Experiment, target: Target) -> list[str]:
-    """Names what the faults would take on this host. No event has these sentences, since they contain paths."""
+    """Returns notes on what the faults would touch on this host. They contain paths, so events leave them out."""
     steps = destinations.bind_services(experiment).faults
     found = [note for step in steps for note in step.fault.plan_notes(step.service_in(target))]
     services = [target, *experiment.targets, *(step.service_in(target) for step in steps)]

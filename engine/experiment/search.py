@@ -48,7 +48,7 @@ def next_schedule(
 
 
 def weakest(tries: Sequence[Try]) -> Schedule | None:
-    """Returns the smallest schedule that failed, which is the latest: after one, only its parts are tried."""
+    """Returns the smallest schedule that failed, or None. That is the latest, since schedules only shrink."""
     return next((one.schedule for one in reversed(tries) if one.verdict is Verdict.VIOLATED), None)
 
 
@@ -58,12 +58,12 @@ def verdict_of(tries: Sequence[Try]) -> Verdict:
 
 
 def is_smallest(tries: Sequence[Try]) -> bool:
-    """Returns whether a schedule failed, and passed without any one of its faults or with one half as long."""
+    """Returns whether a schedule failed, while each variant with one fault removed or halved passed."""
     return verdict_of(tries) is Verdict.VIOLATED and set(_verdicts_of_smaller(tries)) <= {Verdict.HELD}
 
 
 def conclusion(tries: Sequence[Try], max_runs: int) -> str:
-    """Says what a finished search has shown, and no more."""
+    """Returns the closing message of a finished search."""
     runs, verdict = count(len(tries), "run"), verdict_of(tries)
     if verdict is Verdict.HELD:
         return f"None of {runs} failed."
@@ -101,7 +101,7 @@ def _describe_times(step: Step) -> str:
 
 
 def _draw_schedules(faults: Schedule, dice: random.Random) -> Iterator[Schedule]:
-    """Yields random parts of `faults`, shortened and moved in time. Many begin together, which harms most."""
+    """Yields random subsets of `faults`, shortened and moved in time. They often start together, to harm most."""
     end = max((step.at + step.duration for step in faults), default=0.0)
     for _ in range(MAX_DRAWS if faults else 0):
         steps = dice.sample(faults, dice.randint(1, len(faults)))
@@ -122,7 +122,7 @@ def _smaller_schedules(schedule: Schedule) -> Iterator[Schedule]:
 
 
 def _with_duration(step: Step, seconds: float) -> Step:
-    """Returns the step with this duration. One with a rhythm stays as it is, since its periods have to fit."""
+    """Returns the step with this duration. A repeating step is unchanged, since its periods have to fit."""
     if step.rhythm or step.duration <= SHORTEST:
         return step
     return replace(step, duration=round(max(seconds, SHORTEST), 1))

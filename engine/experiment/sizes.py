@@ -21,7 +21,7 @@ LISTS = {
 
 
 def accept(data: object, lines: Lines | None = None) -> Experiment:
-    """Reads a new or changed experiment. Raises BadInput also if it exceeds a size limit, before the work."""
+    """Parses a new or changed experiment. Raises BadInput if it is invalid or exceeds a size limit."""
     if isinstance(data, Mapping):
         _refuse(_too_long(data), lines)
     document.check_size(data)

@@ -79,7 +79,7 @@ class Fault(ABC):
 
     @classmethod
     def accepted_by(cls, driver: type[Driver]) -> bool:
-        """Whether a driver that offers what the fault `needs` can inject it into any node at all."""
+        """Returns whether this driver class, which offers the needed capabilities, may inject the fault."""
         return True
 
     @classmethod
@@ -97,7 +97,7 @@ class Fault(ABC):
 
     @property
     def destination(self) -> Destination | None:
-        """Where the calls go, if the fault is on the outgoing calls of its nodes."""
+        """Returns the called service or address if the fault hits outgoing calls, or else None."""
         return None
 
     @property
@@ -107,7 +107,7 @@ class Fault(ABC):
 
     @property
     def takes_over(self) -> bool:
-        """Whether the usual load pauses, and the journeys try each call in turn while the fault is active."""
+        """Returns whether the usual load pauses during the fault, so that journeys can try each call in turn."""
         return False
 
     @property
@@ -117,12 +117,12 @@ class Fault(ABC):
 
     @property
     def takes_effect_last(self) -> bool:
-        """Whether the fault is active only once its injection is complete, unlike one that ends a node."""
+        """Returns whether the fault takes effect only at the end of its injection, unlike a kill."""
         does_harm_early = self.traits & (FaultTrait.ENDS_NODE | FaultTrait.HANDS_OVER)
         return bool(self.continuous or self.setup) and not does_harm_early
 
     def is_graceful(self, nodes: Sequence[Node]) -> bool:
-        """Whether it asks these nodes to shut down, so that their end is not a crash."""
+        """Returns whether the fault asks these nodes to shut down, rather than crashing them."""
         return FaultTrait.GRACEFUL in self.traits
 
     def amounts_to(self, nodes: Sequence[Node]) -> str:
@@ -156,15 +156,15 @@ class Fault(ABC):
         return self.at_once(blast_radius.max_nodes(self.nodes, target))
 
     def certain(self, target: Target) -> set[str]:
-        """The names of the nodes that it is certain to hit."""
+        """Returns the names of the nodes that the fault is certain to hit."""
         return blast_radius.certain_nodes(self.nodes, target)
 
     def candidates(self, target: Target) -> list[Node]:
-        """The nodes that the fault may hit, without those that no driver controls."""
+        """Returns the nodes that the fault's `nodes` selectors may pick."""
         return blast_radius.eligible_nodes(self.nodes, target)
 
     def why_not_supported(self, target: Target) -> list[str]:
-        """The reasons why drivers of its nodes do not support the fault; none where all do."""
+        """Returns the reasons why drivers of the candidate nodes can't inject the fault, or []."""
         return sorted(
             {why for node in self.candidates(target) if (why := why_not_supported(node, self.required()))}
         )
@@ -177,20 +177,20 @@ class Fault(ABC):
 
     @classmethod
     def why_not_here(cls) -> str:
-        """What this host or user lacks for the fault on any node, with the remedy; "" for nothing.
+        """Returns what this host or user lacks for the fault on any node, with the remedy, or "".
 
         `doctor` shows it, and the host that is to inject the fault refuses with it. It must change nothing.
         """
         return ""
 
     def why_not_inject(self, driver: Driver, node: Node) -> str:
-        """Why the fault may not be injected into the node now; "" where it may."""
+        """Returns why the fault can't be injected into the node now, or ""."""
         return _why_not_inject(driver, node) or (
             _why_not_restart(driver, node) if self._may_end(driver, node) else ""
         )
 
     def _may_end(self, driver: Driver, node: Node) -> bool:
-        """Whether the fault may end the process of the node, which must be started again then."""
+        """Returns whether the fault may end the node's process, which the rollback must then restart."""
         return ends_node(self.required(), driver)
 
     def rehearse(self, target: Target) -> None:  # noqa: B027 - most faults have nothing to check
@@ -200,11 +200,11 @@ class Fault(ABC):
         """Makes the checks of `rehearse` that need the node's own host. A remote host calls it too."""
 
     def _ask_store(self, node: Node) -> Captured:
-        """Returns what a capture on another host needs from the store, where it is the node's `_answers`."""
+        """Queries the database for what another host needs to capture the node, as that host has no login."""
         return {}
 
     def plan_notes(self, target: Target) -> list[str]:
-        """Sentences for a plan that name what the fault would take. It looks at this host, and changes nothing."""
+        """Returns sentences for a plan on what the fault would affect. It only reads from this host."""
         return []
 
     def beneath(self, node: Node, other: "Fault | None") -> "Fault | None":
@@ -228,7 +228,7 @@ class Fault(ABC):
 
     @abstractmethod
     def line(self, nodes: Sequence[str]) -> str:
-        """What the fault does to `nodes`, in a few words: `kill n1 (SIGKILL)`."""
+        """Describes what the fault does to `nodes` in a few words, such as `kill n1 (SIGKILL)`."""
 
     def line_on(self, names: Sequence[str], nodes: Sequence[Node]) -> str:
         """Describes the fault as the drivers of `nodes` really inject it, such as by deleting a pod."""
@@ -245,7 +245,7 @@ class Fault(ABC):
     def capture_beside(
         self, driver: Any, node: Node, peers: Sequence[Node], others: Sequence[tuple[str, Captured]]
     ) -> Captured:
-        """Returns what the rollback will need. `others` has (state, captured) of this host's faults of this kind."""
+        """Returns what the rollback will need. `others` lists (state, captured) of like faults on this host."""
         if why := self.why_not_here():
             raise Refused(why)
         return self.capture_among(driver, node, peers)
@@ -255,7 +255,7 @@ class Fault(ABC):
         return self.line_on([node.name], [node])
 
     def begin_together(self, captures: Sequence[Captured]) -> None:  # noqa: B027 - most faults have no such part
-        """Does what must hit all its nodes at the same instant, right before their injections. `heal` undoes it."""
+        """Does the part that must hit all nodes at the same instant, right before their injections."""
 
     @abstractmethod
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str | None:
@@ -280,39 +280,39 @@ class Fault(ABC):
         return Effect(not (now.gone or now.replaced), now.text, ended=now.replaced or restarted)
 
     def why_bypassed(self, node: Node, captured: Captured, injected_at: float) -> str:
-        """What has got past the active fault since `injected_at` (epoch seconds); "" for nothing.
+        """Returns what has got past the active fault since `injected_at` (epoch seconds), or "".
 
         It is called with `effect`, also for a node on another host. An answer makes the run inconclusive.
         """
         return ""
 
     def mechanism_of(self, driver: Any, captured: Captured) -> str:
-        """What injects the fault, where hosts differ in that: `packet queue`, `netem`. The report names it."""
+        """Names the mechanism that injects the fault, such as `packet queue` or `netem`, for the report."""
         return ""
 
     def follow_outer(self, captured: Captured, hits: int | None, *, is_over: bool) -> bool:
-        """Receives the hits of the fault around this one, and returns whether that one may end now."""
+        """Receives the hits of the fault that this one runs `during`, and returns whether that may end now."""
         return True
 
     def is_tested(self, lasted: float, planned: float) -> bool:
-        """Whether the fault was in effect for long enough to test what it is for; both in seconds."""
+        """Returns whether `lasted` of the `planned` seconds are enough for the fault to count as tested."""
         return lasted >= planned / 2
 
     def why_not_extend(self, captured: Captured) -> str:
-        """Why the end of the active fault cannot be moved; "" where it can."""
+        """Returns why the active fault's end time can't be changed, or ""."""
         return "" if self.ends_by_record else "This fault's end time was fixed when it was injected."
 
     def prolong(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
-        """Moves the end that the fault itself enforces, where it has one, after the end in the record was moved."""
+        """Passes a new end time on to whatever ends the fault by itself, such as a link proxy."""
         return
 
     def starts_actor(self, driver: Driver) -> bool:
-        """Whether an injection with this driver may start an actor, which a run can then load before its baseline."""
+        """Returns whether injecting may start a helper process (actor), which a run can then preload."""
         return type(self).act is not Fault.act
 
     @classmethod
     def load_actor(cls) -> None:
-        """Imports what `act` would import late. An actor calls it while it stands by."""
+        """Imports the modules that `act` needs ahead of time, while the actor process stands by."""
         return
 
     def act(self, driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
@@ -325,7 +325,7 @@ class Fault(ABC):
 
     @abstractmethod
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
-        """Whether the fault is gone, read from the system itself."""
+        """Verifies that the fault is gone, by looking at the system itself rather than at records."""
 
 
 @dataclass(frozen=True)
@@ -362,7 +362,7 @@ def _why_not_restart(driver: Driver, node: Node) -> str:
 
 
 def ends_node(needs: Needs, driver: Driver) -> bool:
-    """Whether a fault with these needs ends the process of a node, which must be started again then."""
+    """Returns whether a fault with these needs ends the node's process, which must then be restarted."""
     way = next((way for way in ways_of(needs) if all(map(driver.offers, way))), ())
     return bool({Crash, Delete, Evict, Kill, Restart, Wrap} & set(way))
 

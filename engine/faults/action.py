@@ -89,7 +89,7 @@ class Action(Fault):
         return lasted > 0
 
     def heal(self, driver: Act, node: Node, captured: Captured, mark: str) -> None:
-        """Ends the action where it still runs, then calls the rollback; without `verify`, only until that succeeds."""
+        """Ends a running action and calls the rollback. Without `verify`, a successful one is not repeated."""
         actor.end(mark)
         done = state.root() / "undo" / "rolled-back" / mark
         if self.verify or not done.exists():

@@ -63,7 +63,7 @@ class ClockStrobe(ClockFault):
                 time.sleep(min(POLL_INTERVAL, max(0.0, end - time.monotonic())))
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        """Measures the clock's offset. Between two jumps it is zero, so an earlier sample's figure stays."""
+        """Measures the clock's offset. While the clock is correct, the previous sample's figure is kept."""
         if not actor.describe_processes(mark):
             return Effect(False, "set no clock")
         return super().effect(driver, node, captured, mark)

@@ -100,7 +100,7 @@ class ColdStart(ManagedRestart):
 
 
 def _keeps_calling(start: Captured, now: float) -> bool:
-    """Tells a loop of retries from a slow start, which may not have reached the call that ends it."""
+    """Returns whether the node has been retrying its calls for a while, rather than starting slowly."""
     return bool(start.get("first_call", now) < now - OUTAGE < start.get("last_call", -math.inf))
 
 

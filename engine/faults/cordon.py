@@ -60,7 +60,7 @@ class Cordon(ClusterFault):
 
 
 def _machine(node: Node) -> str:
-    """The Kubernetes node of a pod; "" where no fault could be injected into it, as when it is down already."""
+    """Returns the name of the pod's Kubernetes node, or "" if the pod can't get a fault, as when it is down."""
     driver = control(node)
     try:
         return (

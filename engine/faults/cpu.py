@@ -60,7 +60,7 @@ class Cpu(Fault):
     def capture_beside(
         self, driver: Any, node: Node, peers: Sequence[Node], others: Sequence[tuple[str, Captured]]
     ) -> Captured:
-        """Raises Refused where this load and the present one exceed the processors of the host."""
+        """Records the planned load. Raises Refused if it and other faults' loads exceed the host's processors."""
         here, host = _processors(), os.uname().nodename
         loaded = float(sum(captured.get("load", 0) for _, captured in others))
         if self._workers() > here:

@@ -63,7 +63,7 @@ class CrashLoop(Fault):
         return driver.shows_effect
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
-        """Counts the lives that ended. One that is shorter than the time between two samples may be missed."""
+        """Counts the crashes so far. A process that lives for less than a sample interval may be missed."""
         if driver.running(node, captured).untouched:
             return Effect(False, f"did not crash {node.name}")
         life, now = driver.life(node, ""), time.monotonic()
@@ -85,7 +85,7 @@ class CrashLoop(Fault):
 
 
 def _await_start(driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
-    """Waits while a manager is about to start the node: its life has not begun yet."""
+    """Waits while the node's manager is about to start it."""
     while alive() and driver.running(node, captured).returning:
         time.sleep(POLL_INTERVAL)
 

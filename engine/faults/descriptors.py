@@ -45,9 +45,7 @@ class Descriptors(Fault):
     def capture(self, driver: Any, node: Node) -> Captured:
         """Records each process's limits [soft, hard] and the low soft limit that it will get.
 
-        The hard limit stays: only root could raise it again.
-
-        The hard limit stays: only root could raise it again.
+        The hard limit stays, since only root could raise it again.
         """
         family = driver.family(driver.capture(node))
         limits, low = {}, {}
@@ -101,7 +99,6 @@ class Descriptors(Fault):
 
 
 def _pids_with_low_limit(captured: Captured) -> list[int]:
-    """The running processes that still have the low limit, read from the system."""
     lowered = []
     for process in current_family(captured["family"]):
         pid, now = process["pid"], _read_limits(process["pid"])
@@ -125,7 +122,7 @@ def _open_descriptors(pid: int) -> set[int]:
 
 
 def _limit_leaving_spare(used: set[int], spare: int) -> int:
-    """The limit below which exactly `spare` numbers are free: a new file gets the lowest that is free."""
+    """Returns the limit that leaves exactly `spare` descriptors free. A new file gets the lowest free one."""
     free = (number for number in itertools.count() if number not in used)
     return next(itertools.islice(free, spare, None))
 
@@ -144,7 +141,7 @@ def _format_limits(limits: list[int]) -> list[str]:
 
 
 def _read_limits(pid: int) -> list[str]:
-    """[soft, hard] as the kernel shows them; empty where the process has ended."""
+    """Returns the process's [soft, hard] limits of open files as text, or [] if it has ended."""
     try:
         text = Path(f"/proc/{pid}/limits").read_text()
     except (FileNotFoundError, ProcessLookupError):

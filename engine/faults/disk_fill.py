@@ -115,7 +115,7 @@ class DiskFill(Fault):
             os.close(file)
 
     def act(self, driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
-        """Takes the space by a file without a name, which is gone when this process ends, however it ends."""
+        """Fills the container's disk with an unnamed file, which vanishes however this process ends."""
         if processes.status(captured["container"]) == "gone":
             raise EngineError(f"{node.name} ended before the fault was injected.")
         directory = mounts.open_directory(captured["container"]["pid"], self.directory)
@@ -157,7 +157,7 @@ class DiskFill(Fault):
 
 
 def _create_unnamed_file(directory: int) -> int:
-    """A new file in an open directory, without a name also where the file system knows no such files."""
+    """Creates an unnamed file in the open directory, even without O_TMPFILE, and returns its descriptor."""
     place = f"/proc/self/fd/{directory}"
     try:
         return os.open(place, os.O_TMPFILE | os.O_WRONLY, 0o600)
@@ -192,7 +192,7 @@ def _fill_file_path(captured: Captured, mark: str) -> Path:
 
 
 def _find_fill_file(captured: Captured, mark: str) -> Path | None:
-    """The file that takes the space, if there is one; in a container, the nameless one that the actor has open."""
+    """Returns the file that fills the disk, or None. In a container, it is the actor's unnamed file."""
     if "container" not in captured:
         return _fill_file_path(captured, mark) if _fill_file_path(captured, mark).exists() else None
     opened = (
@@ -202,7 +202,7 @@ def _find_fill_file(captured: Captured, mark: str) -> Path | None:
 
 
 def _is_filler(opened: Path) -> bool:
-    """Whether an open file has no name and is open for writing, and is no standard stream."""
+    """Returns whether this /proc/PID/fd link is an unnamed, writable file and no standard stream."""
     with contextlib.suppress(OSError):
         writable = opened.lstat().st_mode & stat.S_IWUSR  # the link has the mode in which it was opened
         return int(opened.name) > 2 and bool(writable) and opened.stat().st_nlink == 0

@@ -91,7 +91,7 @@ class DiskStall(DiskFault):
 
 
 def _prove_blocked(disk: DataDisk) -> None:
-    """Returns once a write waits in the kernel. The writer changes no file of the node, and ends with the thaw."""
+    """Waits until a test write blocks, or raises EngineError. The write changes none of the node's files."""
     writer = actor.spawn(["touch", "--no-create", str(disk.disk)])
     while True:
         try:

@@ -54,7 +54,7 @@ class FullDisk(OnData):
             raise Refused(f"{directory} would take more than half of the memory that is free on this host.")
 
     def _memory_needed(self, directory: Path) -> int:
-        """The memory that the copy needs, with `spare`, in bytes."""
+        """Returns the bytes of memory that a copy of the directory needs, plus `spare`."""
         return directories.length_of(directory, PAGE) + int(self.spare)
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str:

@@ -73,7 +73,7 @@ class Memory(Fault):
     def capture_beside(
         self, driver: Any, node: Node, peers: Sequence[Node], others: Sequence[tuple[str, Captured]]
     ) -> Captured:
-        """Raises Refused where the host would have too little memory left."""
+        """Records how many bytes to take. Raises Refused if the host would have too little left."""
         promised = float(sum(captured.get("size", 0) for state, captured in others if state == "injecting"))
         groups = container_groups(driver, node)
         on_host = reserves.memory_available(whole_host=bool(groups))
@@ -137,7 +137,7 @@ class _Hoard:
                 time.sleep(POLL_INTERVAL)
 
     def _adapt(self) -> bool:
-        """Gives back what others need, or takes a chunk; False where nothing more is to be taken."""
+        """Frees memory that others need, or takes another chunk. Returns whether it took one."""
         on_host = reserves.memory_available(whole_host=bool(self.groups)) - self.kept
         in_container = reserves.container_spare(self.groups)
         lacking = -min(on_host, in_container + SLACK)
@@ -155,7 +155,7 @@ class _Hoard:
 
 
 def _held_bytes(process: psutil.Process) -> int:
-    """The resident bytes of the chunks, which Linux counts as shared memory."""
+    """Returns the resident bytes of the process's chunks, which Linux counts as shared memory."""
     if sys.platform != "linux":
         return int(process.memory_info().rss)
     found = re.search(r"^RssShmem:\s+(\d+) kB", Path(f"/proc/{process.pid}/status").read_text(), re.MULTILINE)
@@ -163,6 +163,6 @@ def _held_bytes(process: psutil.Process) -> int:
 
 
 def _touch(chunk: mmap.mmap) -> None:
-    """Writes to every page."""
+    """Writes to every page of the chunk, so that it stays in RAM."""
     pages = len(range(0, len(chunk), mmap.PAGESIZE))
     chunk[:: mmap.PAGESIZE] = bytes([int(time.monotonic()) % 255 + 1]) * pages

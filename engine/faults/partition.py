@@ -110,7 +110,7 @@ class Partition(PacketFault):
 
     @property
     def filters(self) -> bool:
-        """Whether the driver must tell ports apart or answer, not only drop packets."""
+        """Returns whether the partition needs firewall rules, to match ports or to reject packets."""
         return bool(self.ports) or self.answer != "silence"
 
     def _ports(self) -> list[str]:
@@ -265,7 +265,7 @@ class Partition(PacketFault):
         return replace(selection, links=self._links_of(selection.nodes, target))
 
     def _links_of(self, nodes: Sequence[str], target: Target) -> tuple[Pair, ...]:
-        """The links of these nodes that are cut; none where there is nobody to be cut from."""
+        """Returns the (from, to) links that are cut for these nodes, or () if there are none."""
         topology = topology_of(replace(self, nodes=list(nodes)))
         try:
             cuts = topology.cuts(target, None, random.Random(0)) if topology else frozenset()
@@ -366,7 +366,7 @@ class _TopologyPartition(Partition):
         )
 
     def _split_by_node(self, cuts: Cuts, target: Target) -> list[tuple[Node, Partition, tuple[Node, ...]]]:
-        """(node, its fault, its peers) for each node that drops packets, in the order of the nodes."""
+        """Returns (node, its partition, its peers) for each node that must drop packets, in node order."""
         ends: dict[tuple[str, str, str], list[str]] = {}  # the other ends by node, between and direction
         links = Counter(sender for sender, _ in cuts)
         saves_actors = _is_at_one_address(target)  # an isolated node then blocks both directions itself
@@ -393,7 +393,7 @@ class _TopologyPartition(Partition):
         return pieces
 
     def _choose_blocking_end(self, pair: Pair, target: Target) -> tuple[str, str, str, str]:
-        """Where a pair is cut: (node, between, direction, the other end).
+        """Chooses which end blocks a link, and returns (node, between, direction, the other end).
 
         Packets are dropped where they arrive, or where they leave if nothing can drop them there. Raises
         Refused where neither can be.
@@ -412,7 +412,7 @@ class _TopologyPartition(Partition):
 
 
 def _is_at_one_address(target: Target) -> bool:
-    """Whether all nodes are processes of this host that only an actor can tell apart. Loopback is one address."""
+    """Returns whether all nodes are processes or units at one IP address. All of loopback counts as one."""
     hosts = {"localhost" if node.host.startswith("127.") else node.host for node in target.nodes}
     return len(hosts) == 1 and all(node.control in ("process", "systemd") for node in target.nodes)
 
@@ -428,7 +428,7 @@ def _also_cut_coordinator(pieces: Sequence[NodeFault], names: Collection[str]) -
 
 
 def _nodes_without_majority(cuts: Cuts, target: Target, leader: str | None) -> list[str]:
-    """Returns the nodes that reach no majority. Of two equal halves, the leader's half counts."""
+    """Returns the nodes that reach no majority. In an even split, these are the leader's half."""
     names = [node.name for node in target.nodes]
     reached = {a: [b for b in names if not {(a, b), (b, a)} <= cuts] for a in names}
 

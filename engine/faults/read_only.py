@@ -132,7 +132,7 @@ class ReadOnly(Fault):
         return Effect(True, f"made {count(seen, 'session')} read-only")
 
     def heal(self, driver: Sessions, node: Node, captured: Captured, mark: str) -> None:
-        """Restores the setting and ends the read-only sessions: all exposed ones if the actor left no list."""
+        """Restores the setting and ends the read-only sessions, or all that may be if none were listed."""
         actor.end(mark)
         notes = actor_notes.read(mark)
         captured |= notes.get("start", {})

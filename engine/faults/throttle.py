@@ -124,7 +124,7 @@ class Throttle(Fault):
 
 
 def _describe_cpu_usage(limit: float, before: Usage, now: Usage) -> tuple[str, bool]:
-    """The figure of a processor limit, and whether the node has reached the limit."""
+    """Returns a text on the CPU throttling, and whether the node has reached the limit."""
     waited = now.throttled - (before.throttled if now.throttled >= before.throttled else 0)  # else restarted
     if waited <= 0:
         return f"never reached the limit of {limit:g} processors", False

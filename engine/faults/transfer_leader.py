@@ -15,7 +15,7 @@ from engine.target.capabilities import Lead as CanLead
 @runtime_checkable
 class _TellsSuccessor(Protocol):
     def successor(self, captured: Captured) -> str:
-        """Who leads in the place of the captured leader; "" where nobody does. Raises EngineError."""
+        """Returns the name of the node that has replaced the captured leader, or "". Raises EngineError."""
 
 
 @runtime_checkable

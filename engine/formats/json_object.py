@@ -77,7 +77,6 @@ _READERS: dict[type, list[tuple[str, str, Callable[[Any], Any] | None]]] = {}
 
 
 def _field_readers(cls: type) -> list[tuple[str, str, Callable[[Any], Any] | None]]:
-    """Returns the name, JSON key and converting function of each field, from a cache."""
     if cls not in _READERS:
         _READERS[cls] = [(field.name, field.key, _converter_for(field.type)) for field in fields_of(cls)]
     return _READERS[cls]

@@ -106,7 +106,7 @@ def _is_before_keys(row: str) -> bool:
 
 
 def _candidate_texts(text: str, originals: tuple[Any, ...], wanted: Any) -> Iterator[str]:
-    """Yields texts that may mean `wanted`, the closest to `text` first. An alias, for example, may spoil one."""
+    """Yields YAML texts for `wanted`, the closest to `text` first. Check each, since an alias may spoil it."""
     editor = YAML()
     editor.preserve_quotes, editor.width = True, len(text) + 100
     if not re.search(r"^- ", text, re.MULTILINE):
@@ -120,7 +120,7 @@ def _candidate_texts(text: str, originals: tuple[Any, ...], wanted: Any) -> Iter
 
 
 def _merge(part: Any, old: Any, new: Any) -> Any:
-    """Returns `part`, which is `old` as it was written, with the changes that lead to `new`."""
+    """Returns `part`, the parsed YAML of `old` with its comments, edited to equal `new`."""
     if old == new:
         return part
     if all(isinstance(each, dict) for each in (part, old, new)):
@@ -164,7 +164,7 @@ def _remove_remark_lines(text: str, remarks: list[_Remark]) -> str:
 
 
 def _restore_remarks(remarks: list[_Remark], text: str, edited: str) -> str:
-    """Puts each remark of `text` that `edited` lacks above the line which has taken the place of its own."""
+    """Returns `edited` with the comments and empty lines of `text` that it lacks, each at its former place."""
     old, new = _remove_remark_lines(text, remarks).split("\n"), edited.split("\n")
     stretches = _align([line.strip() for line in old], [line.strip() for line in new])
     places = [min(place.start + i, place.stop) for source, place in stretches for i in range(len(source))] + [

@@ -74,7 +74,6 @@ class History:
         return len(self._given_ops or []) if self._given_columns is None else len(self._given_columns)
 
     def at(self, rows: Iterable[int]) -> list[Op]:
-        """Returns the operations of these rows."""
         if "ops" in self.__dict__ or self._given_ops is not None:
             return [self.ops[row] for row in rows]
         return [self._op(int(row)) for row in rows]

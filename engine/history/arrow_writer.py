@@ -30,7 +30,6 @@ WITHOUT_END: Row = (None, None, int(Outcome.INFO), None, None, None, None)  # th
 
 
 def schema() -> Any:
-    """Returns the Arrow schema of a history file."""
     import pyarrow as pa
 
     coded = pa.dictionary(pa.int32(), pa.utf8())
@@ -81,7 +80,7 @@ class Writer:
         self._written_at = now_ns()
 
     def invoke(self, process: int, f: str, key: str | None, value: Any, scheduled: int) -> tuple[int, int]:
-        """Begins an operation; gives its index and the recorded time."""
+        """Records the start of an operation, and returns its index and the time in monotonic ns."""
         index, time = self._count, now_ns()
         self._open[index] = (index, time, scheduled, process, f, key, value)
         self._count_event()
@@ -97,7 +96,7 @@ class Writer:
         node: str = "",
         version: int | None = None,
     ) -> int:
-        """Ends the operation with the index `invoked`; gives the recorded time."""
+        """Records the end of the operation with the index `invoked`, and returns the time in monotonic ns."""
         index, time = self._count, now_ns()
         answer = result if outcome is Outcome.OK else None
         self._ended.append(

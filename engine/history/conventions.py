@@ -101,7 +101,7 @@ def _with_keys(events: Events) -> Events:
 
 
 def _have_keys(calls: Iterable[tuple[str, Any]]) -> bool:
-    """Returns whether each call has a key in front of its value, as a read of [key null] or a cas must show."""
+    """Returns whether all calls have the form [key value], and a read or a cas proves that it is a key."""
     is_shown = False
     for f, value in calls:
         if not isinstance(value, list) or len(value) not in ((2, 3) if f == "cas" else (2,)):

@@ -155,7 +155,7 @@ class EventBuilder:
         refuse_line(lines[at], "time must be a whole number in every event, or absent in all of them")
 
     def _code_values(self) -> None:
-        """Gives codes to the values that are still numbers: now that the range of all of them is known."""
+        """Replaces the values that are still plain numbers by codes, once the range of all is known."""
         parts = self._parts["value"]
         numbers = np.concatenate(
             [
@@ -193,7 +193,7 @@ class EventBuilder:
 
 
 def _constant(number: int, count: int) -> Ints:
-    """Returns `count` times the same number, in the memory of one."""
+    """Returns an array of `count` equal numbers that stores the number only once."""
     return np.broadcast_to(np.int64(number), count)
 
 

@@ -16,7 +16,6 @@ EVENT = re.compile(
 
 
 def is_log(text: str) -> bool:
-    """Returns whether any line of the text holds an event of a Jepsen log."""
     return any(EVENT.search(line) for line in text.splitlines())
 
 

@@ -125,7 +125,7 @@ def _chunks(piece: bytes, size: int) -> Iterator[bytes]:
 
 
 def _take_blocks(builder: EventBuilder, pieces: Pieces) -> int:
-    """Takes pieces by the fast reader, until it fails too often; gives the line to go on from."""
+    """Reads pieces with the fast reader until it fails too often. Returns the number of the next line."""
     line = 1
     unfit = 0
 

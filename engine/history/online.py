@@ -30,7 +30,9 @@ class OnlineChecker(ABC):
 
     @abstractmethod
     def end(self, op: Op, oldest: int) -> Finding | None:
-        """Returns the violation that is certain now, if any. All that may still end ok began at `oldest` or later."""
+        """Takes an ended operation, and returns a violation that is now certain, or None. No operation that may still
+        succeed began before `oldest`.
+        """
 
 
 class EventFeed:
@@ -45,7 +47,7 @@ class EventFeed:
         self._now = -NEVER
 
     def feed(self, events: Iterable[Json]) -> list[Finding]:
-        """Takes events in Jepsen's shape, in the order of the file; gives the violations that they make certain."""
+        """Passes events in Jepsen's shape to the checker, and returns the violations that are now certain."""
         findings: list[Finding] = []
         for event in events:
             if isinstance(event.get("process"), int):

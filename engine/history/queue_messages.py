@@ -28,7 +28,9 @@ class Messages:
 
     @property
     def lost(self) -> list[Op]:
-        """Returns the missing messages that the last drain had to find, unless unanswered calls may have them all."""
+        """Returns the enqueues of messages that were acknowledged before the last drain and never came out. Returns none
+        if unanswered calls may have taken them all.
+        """
         if self.final is None or any(op.f == "drain" for op in self.unanswered):
             return []
         due = [op for op in self.missing if (op.completed or 0) <= self.final.invoked]

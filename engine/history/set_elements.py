@@ -111,9 +111,9 @@ def _find_missed(result: Elements, reads: list[Op]) -> None:
 
 
 def counts(history: History) -> dict[str, int | None]:
-    """Returns the totals over all sets. `read_back` and `lost` are None unless each set has a read.
+    """Returns the counts of writes by outcome, over all sets.
 
-    So they are where nothing is known to be lost, but elements were acknowledged after the last read.
+    `read_back` and `lost` are None if a set was never read, or if none is lost but some came after its last read.
     """
     sets = [elements(ops) for ops in history.by_key().values()]
     was_read = bool(sets) and all(result.final for result in sets)

@@ -37,7 +37,7 @@ def pieces(source: Path | Data | Pieces) -> Pieces:
 
 
 def decode_piece(piece: bytes) -> str:
-    """Writes bytes that are not UTF-8 as escapes, so that different values stay different."""
+    """Decodes UTF-8. Invalid bytes become escapes, so that different values stay different."""
     return piece.decode(errors="backslashreplace")
 
 
@@ -71,7 +71,7 @@ def _whole_lines(blocks: Iterable[bytes]) -> Pieces:
 
 
 def model_value(path: Path) -> tuple[Any] | None:
-    """Returns a Jepsen register's first value in a tuple, by the model in its log, or None if none tells."""
+    """Returns `(initial value,)` of a Jepsen register, from the model in the test's log, or None."""
     log = _log(_history_file(path))
     first = FIRST_OPERATION.search(log)  # the results behind it show the model in its last states
     model = MODEL.search(log, 0, first.start() if first else len(log))

@@ -54,20 +54,20 @@ def stand_by(mark: str, kind: str) -> None:
 
 
 def is_loading(mark: str) -> bool:
-    """Returns whether the actor that is to stand by has neither loaded its code nor ended."""
+    """Returns whether the actor that `stand_by` started is still loading its code."""
     child = _standing_by.get(mark)
     return bool(child and child.stdout and not select.select([child.stdout], [], [], 0)[0])
 
 
 def dismiss(mark: str) -> None:
-    """Ends the actor `mark` if it still stands by."""
+    """Kills the preloaded actor `mark` if it still waits for `start`."""
     if child := _standing_by.pop(mark, None):
         with child:
             child.kill()
 
 
 def _wake(mark: str) -> "subprocess.Popen[bytes] | None":
-    """Tells the actor that stands by to begin. Returns None if there is none, or if it has ended."""
+    """Tells the preloaded actor to begin and returns it, or None if there is none or it has ended."""
     child = _standing_by.get(mark)
     if child and child.stdin and child.stdout and _read_message(child.stdout, len(LOADED)) == LOADED:
         with contextlib.suppress(BrokenPipeError), child.stdin as orders:
@@ -114,7 +114,6 @@ def describe_processes(mark: str) -> list[str]:
 
 
 def find_processes(mark: str) -> list[psutil.Process]:
-    """Returns the running processes of the actor `mark`."""
     found = []
     for pid in _find_pids(mark):
         with contextlib.suppress(psutil.NoSuchProcess):

@@ -158,7 +158,7 @@ class Running:
                 self._tail = (self._tail + chunk)[-MAX_OUTPUT:]
 
     def status(self, wait: float = 0.0) -> int | None:
-        """The exit status, or the negative signal; None if it still runs after `wait` seconds."""
+        """Returns the exit status or the negative signal, or None if the command still runs after `wait` seconds."""
         with contextlib.suppress(subprocess.TimeoutExpired):
             return self._process.wait(wait)
         return None

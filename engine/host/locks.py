@@ -40,7 +40,7 @@ def holders(file: IO[str]) -> list[int]:
 
 
 def is_stopped(pid: int) -> bool:
-    """Whether the process is frozen by a signal, as by SIGSTOP."""
+    """Returns whether a signal such as SIGSTOP has stopped the process."""
     with suppress(EngineError):
         return status(identity(pid)) == "stopped"
     return False

@@ -47,7 +47,7 @@ _known: tuple[float, dict[int, set[int]]] = (-1.0, {})  # when they were looked 
 
 
 def identity(pid: int) -> Identity:
-    """`pid` and its start time in clock ticks: together they are never reused. Raises Unreachable."""
+    """Returns `pid` with its start time in clock ticks, a pair that is never reused. Raises Unreachable."""
     try:
         if sys.platform == "linux":
             with open(f"/proc/{pid}/stat", "rb", buffering=0) as stat:
@@ -59,14 +59,14 @@ def identity(pid: int) -> Identity:
 
 
 def ticks() -> int:
-    """The start time that `identity` would show of a process that starts now."""
+    """Returns the current time in the clock ticks in which `identity` gives start times."""
     if sys.platform == "linux":
         return int(time.clock_gettime(time.CLOCK_BOOTTIME) * TICKS_PER_SECOND)
     return int(time.time() * TICKS_PER_SECOND)
 
 
 def status(process: Identity) -> str:
-    """psutil's status word; "gone" also for a zombie, and where another process has the pid now."""
+    """Returns psutil's status of the process, or "gone" if it has ended, is a zombie or its pid was reused."""
     try:
         if identity(process["pid"]) != process:
             return "gone"
@@ -261,10 +261,7 @@ def holder(port: int) -> int | None:
 
 
 def main_process(pid: int) -> int:
-    """The process that forked `pid` to do its work, as a master does that does not listen itself; else `pid`.
-
-    Both have one program and command line.
-    """
+    """Returns the master that forked the worker `pid`, or else `pid`. Both have the same command line."""
     own = {os.getpid(), *ancestors(os.getpid())}
     with contextlib.suppress(psutil.Error):
         process = psutil.Process(pid)

@@ -56,7 +56,7 @@ def refuse_memory(size: float, taken: float = 0.0, *, whole_host: bool = False) 
 
 
 def directory(path: str) -> Path:
-    """The directory, which must be there and be writable. Raises Refused or Unreachable."""
+    """Returns `path` as a Path after checking that it is an absolute, writable directory. Raises Refused or Unreachable."""
     folder = Path(path)
     if not folder.is_absolute():
         raise Refused(f"{path} is not an absolute path.", "Enter an absolute path, such as /var/lib/data.")
@@ -103,7 +103,7 @@ def refuse_disk(path: Path, size: float) -> None:
 
 
 def container_room(pid: int, directory: int) -> tuple[int, int]:
-    """The bytes that are free in an open directory of the container of `pid`, and how many of them must remain.
+    """Returns the free bytes in an open directory of the container of `pid`, and how many must stay free.
 
     Its own layer is on the disk of all containers, which is never filled; nor is the memory of the host.
     """
@@ -128,7 +128,7 @@ def why_state_disk_full(root: Path) -> str:
 
 
 def is_in_memory(path: Path) -> bool:
-    """Whether what is written there takes memory."""
+    """Returns whether `path` is on a file system in memory, such as tmpfs."""
     return _file_system_of(path)[1] in IN_MEMORY
 
 
@@ -166,5 +166,4 @@ def part_of(part: float, whole: float) -> str:
 
 
 def _nearest_existing(path: Path) -> Path:
-    """`path`, or the nearest directory above it that is there."""
     return path if path.exists() else _nearest_existing(path.parent)

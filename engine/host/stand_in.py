@@ -29,7 +29,7 @@ GRACE = 5.0  # seconds for what chaosboard started to end in good order
 
 
 def watch(place: Place, stand_in: Identity) -> None:
-    """Starts the process that ends `stand_in` when the supervisor of the place starts its own."""
+    """Starts a watcher that ends `stand_in`, chaosboard's replacement, once the supervisor restarts the node itself."""
     supervisor = successors.supervisor_of(place)
     if not supervisor or sys.platform != "linux":
         return

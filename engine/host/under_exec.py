@@ -13,7 +13,7 @@ WRAPPER, RELAY = "chaosboard-exec", "chaosboard-link"  # names of the processes,
 
 
 def relay_of(pid: int) -> int:
-    """The relay that carries the calls of a process, or of the command that it has wrapped; 0 if there is none."""
+    """Returns the pid of the relay of `exec` among the process, its ancestors and its descendants, or 0."""
     relatives = (pid, *processes.ancestors(pid), *processes.descendants(pid))
     return next((relative for relative in relatives if _name(relative) == RELAY), 0)
 
@@ -31,7 +31,7 @@ def wrapper_of(pid: int) -> int:
 
 
 def prefix(pid: int) -> list[str]:
-    """The words that start a process under `exec` again; none if it is not below one."""
+    """Returns the words to put before a command to restart the process under `exec`, or [] if it isn't under it."""
     relay = next((elder for elder in processes.ancestors(pid) if _name(elder) == RELAY), 0)
     try:
         words = os.fsdecode(Path(f"/proc/{relay}/cmdline").read_bytes()).split("\0")

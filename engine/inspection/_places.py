@@ -29,7 +29,7 @@ _HOST_NAME = re.compile(r"[a-z0-9_][a-z0-9_.-]{0,252}")
 
 
 def is_server(pid: int) -> bool:
-    """Whether the process may be a service: neither the host nor chaosboard owns it."""
+    """Returns whether the process may be a service, which it can't be if the host or chaosboard needs it."""
     return not listening.is_protected(pid, processes.holders())
 
 
@@ -72,7 +72,7 @@ class Places:
         return bool(self._network_of(connect)) and not self.listener(connect)
 
     def is_socket_pair(self, connect: call_record.Connect) -> bool:
-        """Whether it went to a port that the kernel lent for a moment, as when an event loop connects to itself."""
+        """Returns whether the connection went to a short-lived local port, as when an event loop connects to itself."""
         return self.is_refused(connect) and connect.port in self._ephemeral_ports
 
     @cached_property
@@ -112,7 +112,7 @@ class Places:
         return listening.reachable_address(name if is_named else connect.host, connect.port)
 
     def leads_to(self, connect: call_record.Connect, address: str) -> bool:
-        """Whether the connection reaches what this host knows by that address."""
+        """Returns whether the recorded connection reaches the server that this host knows as `address`."""
         try:
             host, port = split_address(address)
         except ValueError:
@@ -134,11 +134,7 @@ class Places:
         ) == self._network_of(connect)
 
     def configured(self, pids: Sequence[int]) -> Iterator[call_record.Connect]:
-        """Yields the calls that settings reveal without traffic: a web server's Unix sockets, and Spring Boot's
-        addresses.
-
-        That needs no traffic.
-        """
+        """Yields the calls that settings reveal without traffic: to a web server's Unix sockets, and Spring Boot's."""
         for pid in pids[:MAX_JAVA_DEPTH]:
             yield from self._calls_in_spring_settings(pid)
         for pid in pids[:1] if self._record.listeners else ():
@@ -153,7 +149,7 @@ class Places:
                         yield call_record.Connect([pid], network, each.host)
 
     def standbys(self, connects: Sequence[call_record.Connect]) -> Iterator[call_record.Connect]:
-        """Yields the other local servers behind each balancer's port in use. A replica gets no call until it leads."""
+        """Yields made-up connections to a balancer's idle local servers, since a replica gets no call until it leads."""
         callers = {each.lineage[0]: each for each in connects if each.lineage}
         for pid, seen in callers.items():
             called = {f"{each.host}:{each.port}" for each in connects if each.lineage[:1] == [pid]}
@@ -210,7 +206,7 @@ class Places:
         )
 
     def manager(self, pids: Sequence[int]) -> list[Endpoint]:
-        """Returns the API of the failover manager that runs a server. Only that tells which servers are one cluster."""
+        """Returns the API endpoints of the server's failover manager, which alone tells which servers are one cluster."""
         found = []
         with suppress(EngineError, OSError, psutil.Error):
             for pid in managers.processes_of(pids) if pids else ():
@@ -222,7 +218,7 @@ class Places:
         return found
 
     def worker(self, pid: int) -> list[Endpoint]:
-        """Returns the worker that the process belongs to; nothing for a server or a tool."""
+        """Returns the endpoint of the worker that the process belongs to, or [] for a server or a tool."""
         found = self._container_endpoints(pid) or of_processes.of_worker(pid)
         serving = {pid for each in self._record.listeners if each.port for pid in each.pids}
         return [e for e in found if not e.address and serving.isdisjoint(pids_of_endpoint(e))]

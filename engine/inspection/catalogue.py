@@ -86,7 +86,7 @@ def _title(name: str, cls: type) -> str:
 
 
 def by_part(faults: Iterable[Entry]) -> dict[str, list[Entry]]:
-    """The faults by what they break."""
+    """Groups the faults by the part of a system that they break."""
     parts: dict[str, list[Entry]] = {part: [] for part in get_args(Part)}
     for entry in faults:
         parts[entry.breaks].append(entry)
@@ -94,7 +94,6 @@ def by_part(faults: Iterable[Entry]) -> dict[str, list[Entry]]:
 
 
 def first_paragraph(cls: type) -> str:
-    """The first paragraph of a plug-in's docstring."""
     return re.sub(r"\s+", " ", (cls.__doc__ or "").strip().split("\n\n")[0])
 
 

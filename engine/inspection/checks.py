@@ -66,7 +66,7 @@ class NodeSeen:
 
     @property
     def reachable(self) -> bool:
-        """Whether it answers well."""
+        """Returns whether the node passed its check."""
         return self.health is Health.UP
 
     def to_dict(self) -> Json:
@@ -167,7 +167,7 @@ def check_entry(target: Target, timeout: float | None = None) -> NodeSeen | None
 def unreachable(
     target: Target, timeout: float | None = None, probe: Probe | None = None, *, with_faults: bool = True
 ) -> list[NodeSeen]:
-    """The nodes that don't answer well. `with_faults` fills their `can` and `cannot`, which loads and tries every fault."""
+    """Checks all nodes, and returns those that fail. `with_faults` loads and tries every fault, to fill `can`."""
     answers = zip(target.nodes, asyncio.run(_ask_all(target, timeout, probe)), strict=True)
     faults = FAULTS if with_faults else ()
     return [
@@ -183,12 +183,12 @@ def leader(target: Target, timeout: float | None = None) -> str | None:
 
 
 def ask_nodes(target: Target, timeout: float | None = None) -> list[Answer]:
-    """The health of each node, and its view of the leader."""
+    """Checks all nodes at once, and returns each one's health and its view of the leader."""
     return asyncio.run(_ask_all(target, timeout))
 
 
 def locate(target: Target, *, ask_leader: bool) -> tuple[Target, str | None]:
-    """The service with its nodes where they are now, and its leader where `ask_leader`.
+    """Returns the service with its nodes' current addresses, and with `ask_leader` also the name of its leader.
 
     A node that moved while it was asked may have left its address to another one: then all are asked again.
     Raises EngineError where the nodes can't be found.
@@ -204,7 +204,7 @@ def locate(target: Target, *, ask_leader: bool) -> tuple[Target, str | None]:
 
 
 def faults_for(target: Target) -> dict[str, str]:
-    """Each fault, with "" where it can be injected into every node, or why not."""
+    """Returns for each fault why it can't be injected into every node of the service, or "" if it can."""
     possible = {}
     for name, fault in FAULTS:
         reasons = [why for node in target.nodes if (why := fault.why_not_available(node))]
@@ -226,7 +226,7 @@ async def _ask_all(
 
 
 async def ask(probe: Probe, node: Node, timeout: float, *, views: bool = True) -> Answer:
-    """Checks one node; never raises. Without `views` it is not asked who leads: some tell that to known users only."""
+    """Checks one node, and never raises. Without `views` it doesn't ask for the leader, which may need a login."""
     session = node_checks.CheckedSession(probe, node, timeout)
     try:
         reading, took = await _check_once(session, timeout)
@@ -262,7 +262,7 @@ async def _check_once(session: node_checks.CheckedSession, timeout: float) -> tu
 
 
 def leader_of(target: Target, views: Sequence[View | None]) -> str | None:
-    """The name of the node that most nodes consider the leader; of several, the one with the newest term.
+    """Returns the name of the node that most nodes consider the leader. The newest term breaks a tie.
 
     `views` are those of the target's nodes, in their order. None where there is no leader.
     """

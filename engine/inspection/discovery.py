@@ -61,7 +61,7 @@ class Discovered:
 
     @property
     def heading(self) -> str:
-        """The line above its nodes in a terminal. What runs on another host is unknown."""
+        """Returns the line that a terminal shows above the service's nodes: its name, kind and what runs there."""
         return ", ".join(filter(None, [f"{self.service.name}: {self.service.kind}", self.about]))
 
     def document(self) -> Json:
@@ -156,13 +156,13 @@ def described(endpoints: Iterable[Endpoint], source: str) -> tuple[Discovered, .
 
 
 def of_endpoints(endpoints: Sequence[Endpoint], *, ask: bool) -> tuple[Discovered, ...]:
-    """The services of processes and containers. Without `ask`, only their programs tell their kinds."""
+    """Groups the endpoints of processes and containers into services. Without `ask`, no port is contacted."""
     sources = {e.key: (Containers if e.noun == "container" else Processes).label for e in endpoints}
     return _services(endpoints, sources, ask=ask) if endpoints else ()
 
 
 def free_name(wanted: str, taken: Container[str]) -> str:
-    """`db`, or else `db-2`, `db-3` and so on."""
+    """Returns `wanted`, or if that is taken, the first free one of `wanted-2`, `wanted-3` and so on."""
     name, number = wanted, 1
     while name in taken:
         number += 1
@@ -239,7 +239,7 @@ def _all_own_endpoints(group: Group, members: Members, chosen: Members) -> Itera
 
 
 def _by_protocol(nodes: Sequence[Group]) -> list[Group]:
-    """A group for each service of nodes that are alike. Each of `nodes` has its offered ports, the main one first."""
+    """Splits alike nodes into one group for each service that they offer. Each node lists its main port first."""
     groups = {(group[0][1].kind, 0): group for group in _by_kind([ports[0] for ports in nodes])}
     for ports in nodes:
         for i, (endpoint, spoken) in enumerate(ports[1:], 1):
@@ -249,7 +249,7 @@ def _by_protocol(nodes: Sequence[Group]) -> list[Group]:
 
 
 def _by_kind(nodes: Group) -> list[Group]:
-    """A group for each kind of service. Nodes that did not answer well are of the kind of those that did."""
+    """Groups the nodes by kind of service. A node that failed its check joins the first group."""
     groups: dict[str, Group] = {}
     for endpoint, spoken in sorted(nodes, key=lambda node: -node[1].rank):
         if groups and not spoken.well:
@@ -259,7 +259,7 @@ def _by_kind(nodes: Group) -> list[Group]:
 
 
 def _name_groups(groups: Iterable[Group]) -> dict[str, Group]:
-    """The groups by names that are all different. Of two stores, one that is in use keeps the plain name."""
+    """Gives each group a unique name. If two stores want the same name, the one that is called keeps it."""
     groups = list(groups)
     called = {call for group in groups for e, _ in group for call in (*e.calls, *e.configured)}
     in_use = [any(e.address in called and spoken.kind != "http" for e, spoken in group) for group in groups]
@@ -275,7 +275,7 @@ def _name_groups(groups: Iterable[Group]) -> dict[str, Group]:
 
 
 def _wanted_names(groups: Sequence[Group]) -> list[str]:
-    """Balancers of the same name are named after what is behind them, such as `shop-haproxy` and `db-haproxy`."""
+    """Returns a name for each group. Balancers of the same name get their backend's as a prefix, as in `db-haproxy`."""
     plain = [_common_name([e.service for e, _ in _primary_first(group)]) for group in groups]
     wanted = []
     for name, ((front, spoken), *_) in zip(plain, groups, strict=True):
@@ -410,7 +410,7 @@ def common_selector(endpoints: Sequence[Endpoint]) -> dict[str, Json]:
 
 
 def _scope(selector: Mapping[str, Json]) -> Mapping[str, Json]:
-    """A selector without its compose services."""
+    """Returns the selector without the names of its compose services."""
     return {"docker": {**selector["docker"], "service": None}} if "docker" in selector else selector
 
 

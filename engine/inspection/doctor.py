@@ -56,7 +56,7 @@ class Finding:
 
 
 def examine() -> list[Finding]:
-    """One finding for each registered fault. Asks the usual Docker engine and Kubernetes cluster; changes nothing."""
+    """Returns which drivers can inject each fault here. It asks Docker and Kubernetes, and changes nothing."""
     host = _Host()
     findings = []
     for name, fault in faults.REGISTRY:
@@ -73,7 +73,7 @@ def examine() -> list[Finding]:
 
 
 def examine_outgoing() -> dict[str, str]:
-    """The nodes whose outgoing calls faults with `to` can hit, each with why not on this host, or ""."""
+    """Returns for each sort of node why faults on its outgoing calls (`to`) don't work on this host, or ""."""
     driver: Any = drivers.REGISTRY.get("outgoing")()
     return {nodes: _sentence(why) for nodes, why in driver.ways_here().items()}
 

@@ -88,7 +88,7 @@ def _section(title: str, findings: list[Finding]) -> Iterator[str]:
 
 
 def _obstacles(finding: Finding) -> tuple[Obstacle, ...]:
-    """Why the drivers before the first that works can't inject the fault; each reason once."""
+    """Returns why each driver that comes before the first working one can't inject the fault, each reason once."""
     if not finding.reasons:
         return (("", "None of the drivers available on this host supports this fault."),)
     first: dict[str, str] = {}

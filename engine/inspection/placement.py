@@ -22,7 +22,7 @@ class Quorum(NamedTuple):
 
 
 def add_reported_zones(service: Target) -> Target:
-    """Returns the service in which each node without a zone has the one of its own settings, if it answers."""
+    """Returns the service with each missing zone filled in from the node's own settings, if the node answers."""
     setting = kinds.facts_of(service.checked_as).zone_setting
     if not setting or all(node.zone for node in service.nodes):
         return service
@@ -33,7 +33,7 @@ def add_reported_zones(service: Target) -> Target:
 
 
 def read_quorum(service: Target, *, live: bool) -> Quorum:
-    """Returns an empty quorum if the service needs none, or if only its nodes could tell and `live` is false."""
+    """Returns the service's voting nodes, or none if it needs no quorum, or must be asked and `live` is false."""
     facts = kinds.facts_of(service.checked_as)
     found = node_settings.read({service.name: service}, TIMEOUT) if live and facts.quorum_reader else {}
     followers = follower_kinds.followers_of(service, leader="") if live and facts.needs_majority else {}
@@ -42,7 +42,7 @@ def read_quorum(service: Target, *, live: bool) -> Quorum:
 
 
 def quorum_from(service: Target, settings: Settings, without_vote: Collection[str] = ()) -> Quorum:
-    """Returns the quorum by what is known of the nodes. It asks none of them."""
+    """Returns the service's voting nodes from settings that were read before, without contacting any node."""
     facts = kinds.facts_of(service.checked_as)
     if facts.quorum_reader:
         quorum: Quorum = pkgutil.resolve_name(facts.quorum_reader)(settings)

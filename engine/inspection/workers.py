@@ -48,7 +48,7 @@ def hosts_in(environment: Mapping[str, str]) -> set[str]:
 
 
 def worker_name(name: str, words: Sequence[str]) -> str:
-    """`celery-worker` or `celery-beat` in place of the name of a framework; any other name as it is."""
+    """Returns a name such as `celery-worker` or `celery-beat` for a known framework's process, or else `name`."""
     title = words[0].lstrip("[") if words else ""
     first = re.match(r"[a-z]*", Path(title.partition(" ")[0]).name)
     known = {
@@ -60,7 +60,7 @@ def worker_name(name: str, words: Sequence[str]) -> str:
 
 
 def lasting_part(words: Sequence[str]) -> str:
-    """The start of a command line, up to where it may hold a secret or change with the next start."""
+    """Returns the start of a command line, before any part that may hold a secret or change at a restart."""
     line = " ".join(words).strip().lstrip("[")
     kept = []
     for word in _CHANGING.split(line)[0].split(" "):

@@ -134,7 +134,7 @@ class Effect:
 
     @property
     def store_key(self) -> str:
-        """Returns the key under which a kind names this check's reader, or "" if it reads no database."""
+        """Returns the type of database that this check reads, such as "sql", or "" if it reads none."""
         return "sql" if self.sql else "redis" if self.redis else self.store
 
     @property
@@ -226,8 +226,6 @@ class Journey:
         """Returns the index of the step that acknowledges a pass: the last that changes data, or else the last.
 
         It is a later one if that keeps an id which an effect needs.
-
-        It is a later one if that keeps an id which an effect needs.
         """
         ids = {name for effect in self.effects for name in self.ids_of(effect)}
         changing = (i for i, step in enumerate(self.steps) if step.changes_data or ids & step.keep.keys())
@@ -235,7 +233,7 @@ class Journey:
 
     @property
     def longest_pass(self) -> float:
-        """Returns the most seconds that a pass can take, with a login, a second after a 401, and the repeat."""
+        """Returns the most seconds that a pass can take, even if a 401 makes it log in and send again."""
         polls = sum(request.poll for request in (*self.setup, *self.requests))
         return polls + self.timeout * (len(self.steps) + (2 * len(self.setup) + 1 if self.setup else 0))
 

@@ -33,9 +33,6 @@ class OwnPages:
         Unless `again`, a page that was found since the latest pass began is not read once more. With `only`, it reads the
         pages of these passes and those never found. With `among`, it reads only those of these passes that were never
         found.
-
-        With `only`, it reads the pages of these passes and those that it has never found.
-        With `among`, it reads only the pages of these passes that it has never found.
         """
         if only is not None:
             self._found = {number: times for number, times in self._found.items() if number not in only}

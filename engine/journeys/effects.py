@@ -82,7 +82,7 @@ class EffectReader:
             stores.refuse_unfit(effect, player.sites.service(self._service))
 
     def _sender_of(self, request: Request) -> Sender:
-        """Returns the data check's sender. At the journey's own service, it has the steps' login headers."""
+        """Returns the data check's sender, with the steps' login headers if it reads the same service."""
         player = self._player
         if self._service == player.context.service and request.url.startswith("/"):
             own = {name.lower() for name in request.headers}
@@ -211,7 +211,7 @@ class EffectReader:
         return bool(self._ids or number in self._numbers_in(answer.text))
 
     async def _all_pages(self, sender: Sender) -> Counter[Mark]:
-        """Counts the marks on all pages. Marks that only page 0 has show that the server counts from 0."""
+        """Counts the marks on all pages, and learns whether the server numbers its pages from 0 or 1."""
         if self._first_page is not None or "page" not in templates.names(sender.request.sent):
             return await self._pages(sender, 1 if self._first_page is None else self._first_page)
         try:
@@ -226,7 +226,7 @@ class EffectReader:
     async def _pages(
         self, sender: Sender, first: int, *, alone: bool = False, may_lack: bool = False
     ) -> Counter[Mark]:
-        """Follows the link to the next page, or counts `{page}` or `{offset}` up until a page is empty or comes again."""
+        """Counts the marks from page `first` on, by links or by `{page}` or `{offset}`, until the list ends."""
         used = templates.names(sender.request.sent)
         counts, link = "page" in used or "offset" in used, ""
         values: dict[str, Any] = {"page": first, "offset": 0}

@@ -36,7 +36,7 @@ class _Saved(TypedDict):
 
 
 def missing_passes(directory: Path, journey: int, effect: int, state: JourneyState) -> Numbers:
-    """Returns the acknowledged passes that the last reading of a data check lacked, if another one can tell more."""
+    """Returns the acknowledged passes that a data check last lacked. Empty if unread or capped in size."""
     own = state["effects"][effect]
     if not own.get("read") or own.get("capped"):
         return np.zeros(0, np.int64)
@@ -62,9 +62,10 @@ def is_pending(directory: Path) -> bool:
 
 
 async def look_again(directory: Path, journeys: Sequence[Journey], *, is_last: bool) -> bool:
-    """Returns whether the run must be analyzed again. What the last look does not find is lost.
+    """Reads a finished run's data checks again for missing test IDs. Returns whether to analyze the run again.
 
-    Test IDs that the run had found stay found, since the application may have deleted them in the meantime.
+    What the last look does not find is lost. Test IDs that the run had found stay found, since the application may have
+    deleted them in the meantime.
     """
     saved: _Saved = files.read(directory / FILE)
     services = [Target.from_dict(document) for document in saved["services"]]
@@ -126,7 +127,7 @@ def _add_to_files(
 
 
 def _note_look(state: EffectState, found: int, began: int, *, is_last: bool) -> bool:
-    """Returns whether the look has changed what is known."""
+    """Records a later reading in the data check's state, and returns whether it changed what is known."""
     has_drained = bool(state.get("arriving")) and not found
     if has_drained:
         state.update({"arriving": False, "in_time": True, "error": ""})

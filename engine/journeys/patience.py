@@ -16,7 +16,7 @@ class Patience:
         self._suspended: dict[Timed, Deadlines] = {}  # the oldest first
 
     def switch(self, *, on: bool) -> None:
-        """Turns patience on or off. Off, each open request gets its timeout back, which ends the late ones."""
+        """Sets whether requests may stay open past their timeout. Turning it off ends those that are late."""
         self._is_on = on
         if not on:
             for work, deadlines in self._suspended.items():
@@ -24,7 +24,7 @@ class Patience:
             self._suspended.clear()
 
     def timeout(self, seconds: float) -> "_Timeout":
-        """Works like `asyncio.timeout`. While patience is on, a late block runs to its end, and raises then."""
+        """Works like `asyncio.timeout`, but after `switch(on=True)` a late block finishes before it raises."""
         task = asyncio.current_task()
         assert task
         key, work = (task.get_loop(), seconds), Timed(now_ns(), task)

@@ -130,7 +130,7 @@ class Player:
         return senders
 
     def wait_for_logins(self, seconds: float) -> None:
-        """Gives each request of the setup that long, if the journey's own timeout is shorter."""
+        """Raises the timeout of each login request to `seconds`, if the journey's own is shorter."""
         for sender in self._setup:
             sender.timeout = max(self.journey.timeout, seconds)
 
@@ -140,7 +140,7 @@ class Player:
         self._turns = cycle(self.users)
 
     def remember(self, names: Iterable[str], *, lasting: bool = True) -> dict[str, dict[str, Any]]:
-        """Returns a mapping that gets the mark of each pass from now on, with those of these values that it has."""
+        """Starts recording these values of each pass, and returns the growing mapping of them by mark."""
         self._remembered |= (wanted := {*names, "mark"})
         self._lasting |= wanted if lasting else set()
         return self._played
@@ -150,7 +150,7 @@ class Player:
         return any(name in step.kept_secrets for step in self._steps)
 
     def forget(self) -> None:
-        """Stops remembering all but the lasting values of passes, since the others would take memory for each."""
+        """Stops recording the values that were not asked for as `lasting`, to save memory."""
         self._remembered = set(self._lasting)
 
     async def play(
@@ -288,7 +288,7 @@ class Player:
 async def _good_answer(
     sender: Sender, ask: Callable[[], Awaitable[Response]], user: User, values: dict[str, Any]
 ) -> Response:
-    """Asks and checks the answer, or raises Failure. With `poll` it repeats after a bad answer, not after none."""
+    """Sends a request and returns its answer, or raises Failure. With `poll`, it retries a bad answer."""
     end, pause = time.monotonic() + sender.request.poll, FIRST_POLL
     while True:
         answer = await ask()

@@ -123,7 +123,7 @@ def failures(directory: Path, journey: int) -> list[FailedPass]:
 
 
 def examples(directory: Path, journey: int) -> list[FailedPass]:
-    """Returns the good answers that had lost content."""
+    """Returns the stored examples of answers that had a good status but lacked their usual content."""
     return [row for row in _requests(directory, journey) if "step" in row]
 
 
@@ -172,7 +172,7 @@ def measured_passes(passes: Samples) -> Samples:
 
 
 def sent(passes: Samples) -> Samples:
-    """Returns the passes that were not held back, by which calls are counted."""
+    """Returns the passes that were really sent, without those held back because the service was silent."""
     chosen: Samples = passes[(passes["node"] & HELD_BACK) == 0]
     return chosen
 

@@ -109,7 +109,7 @@ class Context:
     )
 
     def secrets(self, user: User, values: Values) -> set[str]:
-        """Returns all that may not be shown: the revealed secrets, what the login kept, and cookies."""
+        """Returns the texts to mask for this user: the revealed secrets, what the login kept, and cookies."""
         kept = [value for name, value in values.items() if is_secret_field(name)]
         cookies = keeping.cookie_values(user.cookie).values()
         given = [*kept, *user.values.values(), *cookies, *map(unquote, cookies)]
@@ -405,7 +405,7 @@ class Sender:
         )
 
     def check(self, answer: Response, user: User, values: dict[str, Any]) -> None:
-        """Adds what the request keeps to `values`. Raises Failure if the answer is not good."""
+        """Raises Failure unless the answer meets the request's conditions. Adds its `keep` values to `values`."""
         request, quotable = self.request, self._context.sites.quotable
         if answer.status not in self._good:
             words = refusals.message_for_status(answer, self._context.secrets(user, values))

@@ -44,7 +44,7 @@ def names(value: Any) -> list[str]:
 
 
 def references(value: Any) -> list[str]:
-    """Returns the secrets of this host that `value` names."""
+    """Returns the references to this host's secrets in `value`, such as `env:TOKEN`."""
     within = [name for text in (*texts(value), *_keys(value)) for name in PLACEHOLDER.findall(text)]
     return list(credentials.references([value, within]))
 
@@ -208,7 +208,7 @@ def escape_for(content_type: str) -> Escape:
 
 
 def _open_string(code: str) -> str | None:
-    """Returns the start of the string in double quotes within which `code` ends."""
+    """Returns the text of the double-quoted string that `code` leaves open at its end, or None."""
     return next((string for string, end in _STRING.findall(code) if not end), None)
 
 

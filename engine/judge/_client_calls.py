@@ -38,7 +38,7 @@ def _moved_on(ops: Samples, answered: Flags) -> Flags:
 
 
 def pauses(writes: Flow, usual: Usual, zero: int, injected: int, end: int) -> list[tuple[int, int]]:
-    """Returns the times after `injected` without an acknowledged write that are clearly longer than before.
+    """Returns the periods after `injected` in which no write was acknowledged for unusually long.
 
     A pause that lasts exactly until `end` never ended. One of the last open writes may end it later.
     """

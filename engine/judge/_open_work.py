@@ -12,7 +12,7 @@ MAX_DISTANCE = NS  # between a sample and the injection that it stands for
 
 
 def measure_open_work(run: Recording) -> Iterator[OpenWork]:
-    """Yields the work that was open at each injection, by the samples before and after it, which must agree.
+    """Yields the work in progress at each injection: what the samples just before and after it both show.
 
     A fault on the store may prevent the second sample.
     """

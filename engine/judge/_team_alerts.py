@@ -165,7 +165,7 @@ def _why_unknown(run: Recording, met: Result, alerts: Sequence[Alert], start: fl
 
 
 def _why_unconfirmed(run: Recording, alerts: Sequence[Alert], start: float, end: float) -> str:
-    """Names an alert that may have been sent between these two times, although that was not confirmed by then."""
+    """Returns a reason if an alert may have been sent between these times without confirmation, or else ""."""
     for change in (event.data.get("delivery") for event in run.events if event.kind == "note"):
         if change and change["earliest"] is not None and change["earliest"] <= end:
             for alert in alerts:

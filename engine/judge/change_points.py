@@ -49,7 +49,7 @@ class Shift(NamedTuple):
 
 
 def advance(shift: Shift | None, series: Sequence[Sample], floor: float) -> Shift | None:
-    """Returns the shift that stands after the last sample, given the one that stood before it.
+    """Returns the change of level that holds after the last sample, or None. `shift` is the one that held before.
 
     `floor` is the smallest difference that matters.
     """
@@ -82,7 +82,7 @@ def differ(before: Sample, after: Sample, floor: float) -> bool:
 
 
 def suspect(series: Sequence[Sample], floor: float) -> Shift | None:
-    """Returns the rise that the series ends in, if the runs before it can't show that it is usual."""
+    """Returns an unconfirmed rise at the end of the series, or None if earlier runs show it is usual."""
     for start in range(max(len(series) - MAX_STREAK, 1), len(series)):
         earlier, streak = _values(series[:start]), [sample.at_least for sample in series[start:]]
         usual = Sample(0, median(earlier))

@@ -150,7 +150,6 @@ def _summary(kind: str, parts: Sequence[Judgement]) -> Judgement:
 
 
 def _passed_judgement(kind: str, figure: str) -> Judgement:
-    """Returns a passed judgement of that kind of evidence, which shows the figure."""
     return Judgement(kind, Verdict.HELD, figure, EXPECTED[kind], figure)
 
 

@@ -26,7 +26,7 @@ class Recorded(TypedDict, total=False):
 
 
 def output(run: Recording) -> str:
-    """Returns the end of what the load command printed."""
+    """Returns the last part of the load command's output."""
     return _read_record(run).get("output", "")
 
 

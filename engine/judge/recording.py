@@ -204,7 +204,7 @@ class Recording:
         return [Gap(self.at(begin), self.at(end)) for begin, end in spans]
 
     def may_be_late_by_host(self, since: int) -> bool:
-        """Returns whether this version of the recording excuses a write that was overdue from that time on."""
+        """Returns whether host overload may explain a write overdue since then. Only `BestCase` allows that."""
         return False
 
     def gaps_in(self, start: int, end: int) -> int:
@@ -285,7 +285,7 @@ class Recording:
         return checks
 
     def _own_waits_for(self, checks: Readings | None) -> list[tuple[int, int]]:
-        """Returns those of `own_waits` that may have kept the checks from recovering.
+        """Returns chaosboard's own waits for a supervisor that may have kept these checks from recovering.
 
         It leaves out a wait in whose first half they failed and recovered: it did not cause those failures.
         """
@@ -414,7 +414,7 @@ class Recording:
         return samples.load(self.directory / "ops.bin")
 
     def side_writes(self, client: int) -> Samples:
-        """Returns the writes of an extra client beside the workload. `client` is its constant: DIRECT or ON_URL."""
+        """Returns the writes of an extra client beside the workload: DIRECT, ON_URL or ROUTED."""
         ops = samples.load(self.directory / samples.SIDE_OPERATIONS)
         writes: Samples = ops[ops["node"] == client]  # in this file, the column `node` holds the client
         return writes

@@ -394,12 +394,12 @@ class Result(JsonObject):
 
     @property
     def was_stopped(self) -> bool:
-        """Whether the run was aborted or halted. It then did not wait for a recovery."""
+        """Returns whether the run was aborted or halted, and so did not wait for a recovery."""
         return self.ending in ("aborted", "halted")
 
     @property
     def needed_rollback(self) -> bool:
-        """Whether an outage of users lasted until chaosboard ended a fault."""
+        """Returns whether an outage of users lasted until chaosboard ended a fault."""
         if self.limits is None:  # the faults of older runs are not marked
             return self.outage_ended_by in ("start", "rollback")
         return any(fault.needed_rollback for fault in self.faults)
@@ -415,17 +415,17 @@ class Result(JsonObject):
 
     @property
     def is_about_cluster(self) -> bool:
-        """Whether the report is in a cluster's terms: no journey or entry service stands for the users."""
+        """Returns whether the run tested a cluster alone, without a journey or a service in front of it."""
         return bool(self.cluster) and not self.has_application
 
     @property
     def has_application(self) -> bool:
-        """Whether a journey or an entry service stands for the users."""
+        """Returns whether users were measured by a journey or at a service in front of the target."""
         return bool(self.users and self.users.source in ("journeys", "entry"))
 
     @property
     def users_outage_parts(self) -> OutageParts | None:
-        """The parts of the outage, if an application was tested and the host's load leaves no doubt about them."""
+        """Returns the parts of a failover's outage, or None without an application or on an overloaded host."""
         parts = self.outage_parts
         return parts if parts and self.has_application and not parts.in_doubt else None
 

@@ -261,7 +261,7 @@ REGISTRY: Registry[Kind] = Registry("engine.kinds", Kind, "kind", family="kinds"
 
 
 def facts_of(name: str) -> Kind:
-    """Returns the facts of a kind, or the defaults if it is only a name, as that of a plug-in's probe."""
+    """Returns the facts of a kind of service, or the defaults for an unknown name, such as a plug-in's probe."""
     return REGISTRY.get(name)() if name in REGISTRY else Kind()
 
 

@@ -98,7 +98,7 @@ class Cluster:
         return self.system.ready(self)
 
     def wait(self, condition: Callable[[], bool] | None = None) -> None:
-        """Waits for the condition, or for `ready`; raises CannotRun where a server ends, or after the timeout."""
+        """Waits for the condition, by default `ready`. Raises CannotRun if a server ends or time runs out."""
         condition, began = condition or self.ready, time.monotonic()
         while not condition():
             if dead := [s for s in self.servers if s.pid_file.exists() and not s.running]:
@@ -138,7 +138,7 @@ class Cluster:
         return [p for p in psutil.process_iter() if p.pid in pids or _belongs_to_lab(p, self.directory)]
 
     def documents(self) -> list[TargetDocument]:
-        """Its services as documents for registration, the one for clients first."""
+        """Returns the lab's services as documents for registration, the one for clients first."""
         return [self.document(group) for group in dict.fromkeys(server.group for server in self.servers)]
 
     def document(self, group: str = "") -> TargetDocument:

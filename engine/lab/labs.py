@@ -134,7 +134,6 @@ def _kill_leftovers(record: Record) -> None:
 
 
 def remaining_pids(record: Record) -> list[int]:
-    """Returns the pids that still run in the lab's namespaces."""
     inhabitants = namespaces.processes_in(record.networks.values())
     return [
         process["pid"]

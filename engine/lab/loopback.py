@@ -42,7 +42,7 @@ class LoopbackLab:
 
     @property
     def alive(self) -> bool:
-        """Whether its command still runs."""
+        """Returns whether the `lab up` process that keeps this lab still runs."""
         return processes.status(self.command) != "gone"
 
 
@@ -100,7 +100,7 @@ def down(root: Path, lab: LoopbackLab) -> None:
 
 
 def _close_links(root: Path, lab: LoopbackLab) -> None:
-    """Closes its links, and ends the link proxy if it was started for them and has no others."""
+    """Closes the lab's links, and ends the link proxy if it was started for them and has no others."""
     try:
         for listen in lab.links:
             with suppress(EngineError):

@@ -51,7 +51,7 @@ def _explain_refusal(root: bool, error: str) -> str:
 
 
 def new_network() -> int:
-    """A descriptor of a new network namespace; the thread stays where it is."""
+    """Creates a network namespace and returns its descriptor, without moving this thread."""
     own = os.open(OWN_NETWORK, os.O_RDONLY)
     try:
         unshare(NETWORK)
@@ -132,7 +132,7 @@ def kill_all_in(networks: Collection[int], but: int = 0) -> list[Identity]:
 
 
 def _host_namespace() -> set[int]:
-    """The namespace of the host's first process, which is never emptied."""
+    """Returns the network namespace of the host's first process, whose processes must never be killed."""
     with contextlib.suppress(OSError):
         return {os.stat("/proc/1/ns/net").st_ino}
     return set()

@@ -13,7 +13,7 @@ class Place(Protocol):
         """The IP address on which its servers listen."""
 
     def command(self, argv: Sequence[str]) -> tuple[str, ...]:
-        """A command that runs `argv` in this place, as the process that was started and not as a child of it."""
+        """Returns a command that runs `argv` in this node's network without forking, so that the pid stays the same."""
 
 
 @dataclass(frozen=True)

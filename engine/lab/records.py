@@ -64,7 +64,7 @@ class Record:
         return Path(self.folder, "switch.sock")
 
     def seat_at(self, host: str) -> str:
-        """The name of the seat with this address; "" where there is none."""
+        """Returns the name of the lab's node with this IP address, or ""."""
         return next((name for name, seat in self.seats.items() if seat["address"] == host), "")
 
 

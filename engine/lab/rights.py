@@ -13,7 +13,7 @@ NOBODY = 65534
 
 
 def without_root(argv: Sequence[str]) -> tuple[str, ...]:
-    """A command that runs `argv` without root's rights, with the same pid."""
+    """Returns a command that runs `argv` as the user nobody if this process is root, with the same pid."""
     if not _can_drop_root():
         return tuple(argv)
     setpriv = shutil.which("setpriv")

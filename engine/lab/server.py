@@ -63,7 +63,7 @@ class Server:
 
     @property
     def pid(self) -> int | None:
-        """The pid of its process, or of the last one that it had."""
+        """Returns the pid of the server's running process, or else of its last one, or None."""
         known = [pid for file in (self.own_pid_file, self.pid_file) if file and (pid := _read_pid_file(file))]
         return next(filter(_is_alive, known), known[-1] if known else None)
 
@@ -83,7 +83,7 @@ class Server:
         return process
 
     def last_line(self) -> str:
-        """The last line of its output, or else of its log: errors before the log is open are in the output."""
+        """Returns the last line of the server's output, or else of its log. Early errors are only in the output."""
         for path in (self.log_file.with_suffix(".out"), self.log_file):
             with suppress(OSError):
                 lines = [line for line in path.read_text(errors="replace").splitlines() if line.strip()]

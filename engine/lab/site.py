@@ -26,7 +26,7 @@ class Site:
         return [place.host for place in self.places]
 
     def ports(self, *standard: int, offset: int = 0) -> list[tuple[int, ...]]:
-        """For each place, one port for each of `standard`.
+        """Returns for each node's place a tuple of ports, one for each of the `standard` ports.
 
         A place with an address of its own gets the standard ports, one that shares a loopback address free ones.
         `offset` is for servers that also listen on a port plus `offset`: see `engine.host.network.ports.choose`.
@@ -37,11 +37,11 @@ class Site:
         return [next(rows) if place in shared else standard for place in self.places]
 
     def door(self, address: str, retry_for: float = 0.0) -> Door:
-        """The door by which others reach `address`; without link proxies it is the address itself."""
+        """Returns the link proxy through which others reach `address`, or a direct way if the lab has no proxies."""
         return self.links.door(address, retry_for) if self.links else Door(address, address)
 
     def clear(self, *names: str) -> Path:
-        """A path inside the directory, with whatever was there removed."""
+        """Deletes whatever is at this path inside the site's directory, and returns the path."""
         path = self.directory.joinpath(*names)
         if path.is_symlink():  # see engine.lab.rights
             shutil.rmtree(path.resolve(), ignore_errors=True)

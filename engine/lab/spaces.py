@@ -61,5 +61,5 @@ def _is_outside(user: str) -> bool:
 
 
 def driver(record: Record, node_driver: dict[str, Json]) -> dict[str, Json]:
-    """The driver of a lab's node, made from that of its process, {process: {pid_file: …}}."""
+    """Converts a node's process driver, such as {process: {pid_file: …}}, into the lab driver."""
     return {"lab": {"lab": record.name, **node_driver.get("process", {})}}

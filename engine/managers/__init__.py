@@ -49,7 +49,7 @@ def usual(kind: str) -> Manager:
 
 
 def coordinator_of(service: Target) -> str:
-    """Returns what a plan, which asks no node, calls the programs that may decide on the leader."""
+    """Returns the name that plans use for the programs that elect the service's leader. It asks no node."""
     in_pods = any(node.control == "kubernetes" for node in service.nodes)
     operators = (manager for manager in of_kind(service.kind) if in_pods and manager.is_operator)
     return next(operators, usual(service.kind)).coordinator
@@ -67,7 +67,7 @@ def stock_failover(kind: str) -> kinds.Failover:
 
 
 def is_of_one_setup(kind: str, setting: str) -> bool:
-    """Returns whether `setting` is only that of the stock failover, which some setups of the kind don't have."""
+    """Returns whether `setting` is the default failover's, in a kind where some setups don't have that setting."""
     return setting == stock_failover(kind).setting and any(each.setups for each in safeguards(kind))
 
 
@@ -103,7 +103,7 @@ def processes_of(pids: Sequence[int], kind: str = "") -> list[int]:
 
 
 def starters() -> dict[str, type[Starter]]:
-    """Returns by label how managers start their servers. `engine.host` reads it through a fact of the kind."""
+    """Returns the classes with which managers start their servers, by the manager's label, for `engine.host`."""
     return {manager.label: manager.starter for manager in every() if manager.starter}
 
 
@@ -133,5 +133,5 @@ def would_demote(node: Node, peers: Sequence[Node]) -> bool:
 
 
 def switchover(captured: Captured) -> Switchover | None:
-    """Returns the switchover of the manager that gave `captured`, or None if no manager did."""
+    """Returns the switchover of the manager whose `capture` returned `captured`, or None."""
     return next(filter(None, (manager.switchover(captured) for manager in every())), None)

@@ -86,7 +86,7 @@ class Switchover(ABC):
 
     @abstractmethod
     def successor(self) -> str:
-        """Returns the leader, or nothing if that is still the former one."""
+        """Returns the new leader, or "" while the former one still leads."""
 
     def hand_back(self) -> None:
         """Asks for the former leader again. A manager that can't do that refuses `back` in `capture`."""
@@ -131,14 +131,14 @@ class Manager(ABC):
     @property
     @abstractmethod
     def coordinator(self) -> str:
-        """What plans and reports call the programs that it needs for a decision."""
+        """Returns the name that plans and reports use for the programs that this manager needs to elect a leader."""
 
     def is_named_by(self, connection: Connection) -> bool:
         """Returns whether the connection alone shows that the service has this manager."""
         return False
 
     def is_coordinator(self, service: Target) -> bool:
-        """Returns whether a service that the store depends on is what this manager needs for a decision."""
+        """Returns whether this dependency of the store is what the manager needs to elect a leader."""
         return False
 
     def quorum(self, members: int, settings: Mapping[str, str]) -> Quorum:

@@ -42,7 +42,6 @@ ODD_ANSWER = (ArithmeticError, AttributeError, LookupError, TypeError, ValueErro
 
 
 def unanswered(error: WireError | OSError) -> Reading:
-    """Returns the reading of a check that got no answer."""
     return Reading(False, str(error), Status.OVERLOAD if isinstance(error, Overload) else Status.CONNECTION)
 
 
@@ -52,7 +51,6 @@ def untested_reading(why: str) -> Reading:
 
 
 def too_late(timeout: float) -> Reading:
-    """Returns the reading of a check that took longer than `timeout` seconds."""
     return Reading(False, f"no answer within {timeout:g} s", Status.TIMEOUT)
 
 
@@ -184,7 +182,7 @@ class Probe(ABC):
 
     @property
     def joins(self) -> str:
-        """Returns `any` if one good node makes the service good, or `all` if every node must be good."""
+        """Returns `any` if one healthy node makes the service healthy, or `all` if every node must be."""
         return str(getattr(self, "nodes", "any"))
 
     def reach(self) -> "Probe":

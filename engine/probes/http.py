@@ -71,7 +71,7 @@ class Http(Probe):
         return f"{self.method} {without_secrets(self.path or connection.path or '/')}"
 
     def session(self, node: Node) -> Session:
-        """Opens a session. For the connection's own path, its port and its expected response apply."""
+        """Opens a session. If the probe has no path of its own, the connection's port and expected response apply."""
         probe, usual = self, node.connection
         reader = roles.RoleReader(node) if usual.leader else None
         if self.path in ("", usual.path):
@@ -196,7 +196,7 @@ class _Session(Session):
         return await pool.request(method, path, headers, self._skim)
 
     async def _browse(self, pool: Pool, request: bytes) -> Response:
-        """Sends a request. Once the server has kept a connection, closing one under a check is a failure."""
+        """Sends a request. If the server has kept a connection alive before, closing one mid-check is a failure."""
         return await pool.browse(request, is_calm=not pool.has_kept, head=self._head, skim=self._skim)
 
     def _headers_for(self, origin: _Origin, cookie: str = "") -> dict[str, str]:

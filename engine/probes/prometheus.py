@@ -131,7 +131,7 @@ class _Session(Session):
         return self._sampled_at
 
     def _judge_result(self, data: Any) -> Reading:
-        """Returns a good reading if every series meets the condition. `no_data` decides without any."""
+        """Returns a good reading if every series meets the condition. For an empty result, `no_data` decides."""
         if data["resultType"] not in ("scalar", "vector"):
             return untested_reading(
                 f"the query returns a {data['resultType']}; use a function such as rate()"

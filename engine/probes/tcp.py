@@ -96,7 +96,7 @@ class _Session(Session):
     async def _connect_and_listen(self) -> None:
         """Connects, and waits for the server's greeting in the background.
 
-        Only the first connection keeps the server waiting, since one without threads serves nobody else meanwhile.
+        Only the first connection stays open for that, since a single-threaded server serves nobody else meanwhile.
         """
         began = time.monotonic()
         reader, writer = await open_connection(*self._address)
@@ -134,7 +134,7 @@ class _Session(Session):
     async def _answer_greeting(
         self, greeting: bytes, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> str:
-        """Notes what server has greeted, and ends its handshake. Returns its error if it blocks this host."""
+        """Notes the kind of server that greeted, and ends its handshake. Returns its error if it blocks this host."""
         if greeting.startswith(SSH_GREETINGS):
             _ssh_servers.add(self._address)
         elif facts := kinds.find_banning_kind(greeting):

@@ -101,7 +101,7 @@ class Gone(Unreachable):
 
 @cache
 def version() -> str:
-    """The digest of the proxy's program, as it was at the first call."""
+    """Returns a digest of the proxy's source code, as it was at the first call."""
     digest = hashlib.sha256()
     engine = Path(__file__).parents[1]
     of_stores = (file for part in ("calls", "refused_writes") for file in engine.glob(f"stores/**/{part}.py"))
@@ -145,7 +145,7 @@ def call(folder: Path, message: Order) -> Answer:
 
 
 def effect(answer: Answer, mark: str) -> Effect:
-    """What the answer to `read` with `count` says of the disturbance `mark`."""
+    """Returns the measured effect of the disturbance `mark`, from the proxy's answer to `read` with `count`."""
     if mark not in answer["marks"]:
         return Effect(False)
     if (obstacle := answer.get("obstacles", {}).get(mark)) and not answer["hits"][mark][0]:

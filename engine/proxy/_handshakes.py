@@ -74,7 +74,7 @@ class Handshakes:
         return None
 
     def update(self, now: int, listener: socket.socket | None) -> dict[int, Ends]:
-        """Ends the waits that are over. Returns the new attempts to reach `listener`, by their inodes."""
+        """Answers or forgets the held attempts that are over, and returns the new ones on `listener` by inode."""
         host, port = listener.getsockname()[:2] if listener else ("", 0)
         ports = {port, *(handshake.ends.destination_port for handshake in self._held.values())}
         waiting = self._list_connecting_sockets(ports)

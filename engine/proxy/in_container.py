@@ -86,13 +86,13 @@ def marks() -> list[str]:
 
 
 def announce_link(mark: str) -> None:
-    """Tells `link_pids` that this process opens connections in the network namespace of this thread."""
+    """Records that this process runs a link proxy in this thread's network, so that `link_pids` finds it."""
     _folder(mark).mkdir(parents=True, exist_ok=True, mode=0o700)
     (_folder(mark) / f"link-{_network()}.{os.getpid()}").touch()
 
 
 def link_pids() -> Iterator[int]:
-    """The processes that have announced a link in the network namespace of this thread."""
+    """Yields the pids of the link proxies that have announced themselves in this thread's network."""
     return (int(file.suffix[1:]) for file in (state.root() / "redirects").glob(f"*/link-{_network()}.*"))
 
 

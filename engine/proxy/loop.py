@@ -63,7 +63,7 @@ class Loop:
 
     @staticmethod
     def instant() -> int:
-        """The current monotonic time in nanoseconds."""
+        """Returns the exact monotonic time in nanoseconds, of which `now` is only an estimate."""
         return time.monotonic_ns()
 
     def watch(self, fd: int, handler: Callable[[int], None], mask: int = EDGES) -> None:
@@ -123,7 +123,7 @@ class Loop:
         return events
 
     def _sleep(self) -> list[tuple[int, int]]:
-        """Waits for events, and takes the time it took to wake up off `now`."""
+        """Waits for events and returns them. It backdates `now` by the time that waking up took."""
         alarm, clock = self._alarm, time.monotonic_ns
         if self._timers:
             alarm.set(self._timers[0][0])

@@ -39,7 +39,7 @@ def answer(loop: Loop, link: Link, order: Order) -> Answer:
 
 
 def disturb(loop: Loop, link: Link, order: Order) -> None:
-    """Replaces the earlier disturbance with the same mark, and keeps its hits."""
+    """Adds the order's toxics to the link, in place of those with the same mark, whose count of hits is kept."""
     mark = order["mark"]
     toxics = disturbance.toxics(mark, order["how"], order["until"], link.protocol)
     hits = next((toxic.hits for toxic in link.toxics() if toxic.mark == mark), Hits())
@@ -62,7 +62,7 @@ def measure(loop: Loop, link: Link, order: Order) -> Reading:
 
 
 def trace(link: Link, order: Order) -> Answer:
-    """Aims the tracing disturbance of the order's mark, and returns its exchanges. It can't revive one that has ended."""
+    """Tells the mark's `fail_call` toxic, if still active, which call to fail next, and returns its exchanges."""
     answer: Answer = {"marks": active_marks(link)}
     for toxic in link.toxics():
         if toxic.mark == order["mark"] and toxic.type == "fail_call":

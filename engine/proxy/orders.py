@@ -38,7 +38,7 @@ class Orders:
         self._ordered = time.monotonic()  # when the last order came
 
     def end_when_idle(self) -> None:
-        """Ends the process when there is no link left, and neither a board nor anybody else who gives orders."""
+        """Exits this process once it has had no link, no dashboard and no order for IDLE_TIMEOUT."""
         if self._links or state.board_runs(self._folder):
             self._ordered = time.monotonic()
         if time.monotonic() - self._ordered > IDLE_TIMEOUT:
@@ -169,7 +169,7 @@ class Orders:
             state.write(self._folder / "retries.json", self._retries)
 
     def _upstreams(self) -> dict[str, str]:
-        """The node's address by the link's own, as in the order `open`."""
+        """Returns each link's upstream address by its listening address, as the order `open` takes them."""
         return {
             name: (UDP if link.protocol == "udp" else "") + link.upstream
             for name, link in self._links.items()

@@ -42,7 +42,7 @@ class Priority:
 
     @property
     def usual(self) -> bool:
-        """Whether no disturbance goes on, and nothing of one is left to send."""
+        """Returns whether the priority is back to normal: no link is disturbed, and nothing held is left to send."""
         return not self._raised
 
     def _review_priority(self) -> None:

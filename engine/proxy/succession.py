@@ -71,7 +71,7 @@ def execute(command: Sequence[str], folder: str, state: State) -> None:
 
 
 def read(memory: int) -> State:
-    """The state that the program before has left, in the file with this number."""
+    """Reads the state that the proxy's previous program has left in the file descriptor `memory`."""
     with open(memory, "rb") as file:
         state: State = json.load(file)
     for inherited in _files(state):

@@ -25,7 +25,6 @@ class Verdict(StrEnum):
 
     @classmethod
     def of(cls, word: str) -> "Verdict":
-        """Returns the verdict for a stored word, such as `held`."""
         return cls(word)
 
 

@@ -128,7 +128,7 @@ class Injector(Preparer):
         return len(prepared) == len(group)
 
     def _announce(self, window: FaultWindow) -> None:
-        """Reports that the injection begins, and takes the time for the preparation out of its undo records."""
+        """Reports that the injection begins, and shortens the undo records' expiry now that preparation is over."""
         window.due = self._phase_began + int(window.start * 1e9)
         if window.waited:
             self._postpone(self.upcoming(), (now_ns() - window.due) / 1e9)
@@ -201,7 +201,7 @@ class Injector(Preparer):
         self._set_state(window, "active", fault_texts.describe_active(window))
 
     def _settle_end(self, window: FaultWindow) -> None:
-        """Lets the duration count from when the fault took effect on its last node, and moves the other nodes' ends there."""
+        """Counts the fault's duration from when it took effect on its last node, and ends all nodes together."""
         records: list[UndoRecord] = [future.result() for future in window.work]
         last_end = max(record.ends or 0.0 for record in records)
         window.ends = int((last_end - undo.LEASE) * 1e9)

@@ -37,7 +37,6 @@ class Reporter:
         self.log.flush()
 
     def failed_start(self, start: FailedStart) -> None:
-        """Emits an error about a node that could not be started."""
         self.emit("note", level="error", failed_start=True, **start.to_dict())
 
     def fault(self, window: FaultWindow) -> None:

@@ -27,12 +27,12 @@ class Anchor:
 
 
 def wall(monotonic: float) -> float:
-    """The epoch seconds of a monotonic time in seconds, by the wall clock as it is set now."""
+    """Converts monotonic seconds to epoch seconds, by the wall clock as it is set now."""
     return time.time() + monotonic - time.monotonic()
 
 
 def monotonic(wall: float) -> float:
-    """The monotonic seconds of an epoch time, by the wall clock as it is set now; the opposite of `wall`."""
+    """Converts epoch seconds to monotonic seconds, by the wall clock as it is set now."""
     return time.monotonic() + wall - time.time()
 
 
@@ -58,7 +58,7 @@ def hurry() -> bool:
 
 
 def timer_fd(first_ns: int, every_ns: int) -> int | None:
-    """A file descriptor that turns readable at `first_ns` and every `every_ns` after it; only once where that is 0.
+    """Creates a timer descriptor that turns readable at `first_ns`, and then every `every_ns` unless that is 0.
 
     Event loops round their timers to a millisecond; the kernel does not. None where there is no
     timerfd. (`os.timerfd_create` came with Python 3.13.)

@@ -47,12 +47,12 @@ def missing() -> list[str]:
 
 
 def comes_on_first_use(name: str) -> bool:
-    """Whether `require` would install this extra now."""
+    """Returns whether this extra is missing, and chaosboard would install it when it is first needed."""
     return name in missing() and not venv.obstacle(venv.name_of(EXTRAS[name].requirement))
 
 
 def why_not_installed(name: str) -> str:
-    """Why a run can't use the plug-in called `name`; "" if its extra is there, or the run installs it. Installs nothing."""
+    """Returns why a run can't use the plug-in `name`, or "" if its extra is installed or installable. Installs nothing."""
     error = missing_extra(name)
     return str(error) if error and not error.is_installable else ""
 

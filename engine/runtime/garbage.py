@@ -18,7 +18,7 @@ def collect_seldom() -> None:
 
 
 def keep_pauses_short() -> None:
-    """Keeps the garbage collector from searching what exists by now, so that a measuring process pauses only briefly."""
+    """Exempts all existing objects from garbage collection, so that a measuring process pauses only briefly."""
     gc.collect()
     gc.freeze()
     gc.set_threshold(50_000, 50, 100)

@@ -20,7 +20,7 @@ UP = "chaosboard up" if INSTALLED else "make up"
 
 
 def exec_prefix() -> str:
-    """What goes in front of an application's command, in any directory and with any PATH."""
+    """Returns the `chaosboard exec --` prefix for an application's command, valid in any directory and with any PATH."""
     return shlex.join([*_program("engine"), "exec", "--"])
 
 
@@ -32,7 +32,7 @@ def up_as_root(state: Path) -> str:
 
 
 def _program(module: str) -> list[str]:
-    """The installed command, or else this module of the checkout."""
+    """Returns the words that run the installed `chaosboard` command, or else this module of the checkout."""
     if not INSTALLED:
         return ["env", f"PYTHONPATH={ROOT}", sys.executable, "-m", module]
     places = os.pathsep.join([str(Path(sys.executable).parent), *os.get_exec_path()])
@@ -45,7 +45,7 @@ def default_state() -> Path:
 
 
 def settings_file() -> Path:
-    """The `.env` of chaosboard. That of the current directory belongs to another project."""
+    """Returns the path of chaosboard's own `.env`. The one in the current directory belongs to another project."""
     return (_xdg_folder("XDG_CONFIG_HOME", ".config") if INSTALLED else ROOT) / ".env"
 
 

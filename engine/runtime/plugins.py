@@ -89,7 +89,7 @@ def declared() -> tuple[EntryPoint, ...]:
 
 
 def look_again() -> None:
-    """Finds packages that were installed after this process began."""
+    """Clears the cached entry points, so that packages installed since this process began are found."""
     importlib.invalidate_caches()
     declared.cache_clear()
 

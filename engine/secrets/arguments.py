@@ -46,12 +46,12 @@ _NO_SECRET = re.compile(r"""["']?\$(\{?[A-Z_][A-Z\d_]*\}?["']?$|\()|(env|file|se
 
 
 def seal_arguments(words: Sequence[str]) -> list[str]:
-    """Returns the command as it may be stored."""
+    """Returns the command's words with each secret encrypted, so that they may be stored."""
     return replace_secrets(words, lambda secret: f"{{{credentials.seal(secret)}}}")
 
 
 def seal_command(command: Any) -> Any:
-    """Seals a command as a document has it, a line or a list. One without secrets, or a wrong one, stays as it is."""
+    """Encrypts the secrets in a command, given as a line or a list. A malformed one is returned unchanged."""
     try:
         words = shlex.split(command) if isinstance(command, str) else command
     except ValueError:
@@ -64,12 +64,12 @@ def seal_command(command: Any) -> Any:
 
 
 def reveal_arguments(words: Sequence[str]) -> list[str]:
-    """Returns the command for the moment of its start. Raises Refused if another key has sealed it."""
+    """Returns the command's words with their secrets decrypted. Raises Refused if another key sealed them."""
     return list(map(urls.revealed_path, words))
 
 
 def reveal_command(command: Any) -> Any:
-    """Reveals a command that `seal_command` returned. Raises Refused."""
+    """Decrypts the secrets in a command that `seal_command` returned. Raises Refused."""
     if not urls.SEALED_PART.search(str(command)):
         return command
     return reveal_arguments(shlex.split(command) if isinstance(command, str) else list(map(str, command)))
@@ -81,7 +81,7 @@ def secrets_of_arguments(words: Sequence[str]) -> list[str]:
 
 
 def mask_arguments(words: Sequence[str]) -> list[str]:
-    """Returns the command as it may be shown, whether it is sealed or not."""
+    """Returns the command's words with each secret, encrypted or not, masked for display."""
     return [urls.SEALED_PART.sub(MASK, word) for word in replace_secrets(words, lambda secret: MASK)]
 
 
@@ -117,7 +117,7 @@ def _spans_by_word(words: Sequence[str]) -> Iterator[list[Span]]:
 
 
 def _start_of_secret(before: str, word: str, flags: _Flags) -> int | None:
-    """Returns where a secret begins that ends with the word, or None."""
+    """Returns the index in `word` from which the rest is a secret, judged also by the word `before` it, or None."""
     if flags.password and re.fullmatch(flags.password, before):
         return 0
     if before.lower() in _REDIS_SETTINGS or (before.startswith("-") and _is_secret_flag(before, word)):

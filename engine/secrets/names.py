@@ -109,7 +109,7 @@ def may_be_secret(name: str) -> bool:
 
 
 def is_key(name: str, value: str) -> bool:
-    """Whether the value looks like a generated key, and its name doesn't call it an id or a checksum."""
+    """Returns whether the value looks like a generated API key, and its name doesn't call it an id or a checksum."""
     if not _KEY.fullmatch(value) or _IDENTIFIER.search(snake_case(name)):
         return False
     words = re.findall(r"[A-Z]?[a-z]+|[A-Z]", value)

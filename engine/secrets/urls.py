@@ -36,7 +36,7 @@ def spans(url: str) -> Iterator[tuple[int, int]]:
 
 
 def sealed_path(url: str) -> str:
-    """Returns the path or URL as it may be stored. Journeys can send it, too."""
+    """Returns the path or URL with its secrets encrypted, in a form that may be stored and that journeys can send."""
     parts, done = [], 0
     for start, end in spans(url):
         prefix = AS_WRITTEN if re.search(r"[^\w.-]", url[start:end], re.ASCII) else ""
@@ -46,7 +46,7 @@ def sealed_path(url: str) -> str:
 
 
 def revealed_path(url: str) -> str:
-    """The inverse of `sealed_path`. Raises Refused if another key has sealed it."""
+    """Decrypts the secrets that `sealed_path` encrypted. Raises Refused if another key sealed them."""
     return SEALED_PART.sub(lambda found: credentials.reveal(found[1]).removeprefix(AS_WRITTEN), url)
 
 

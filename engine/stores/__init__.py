@@ -95,7 +95,7 @@ def load_part(store: str, part: str) -> ModuleType | None:
 
 
 def load_parts(part: str, *, only_built_in: bool = False) -> Iterator[ModuleType]:
-    """Imports the file `part` of each folder that has one. Other packages come last, if the caller reads on."""
+    """Imports and yields each store's file `part`. Plug-in stores come last, and load only if reached."""
     yield from map(import_module, find_parts(part).values())
     if not only_built_in:
         yield from FOREIGN_PARTS[part].all().values()

@@ -157,7 +157,7 @@ class Target:
         return (*self.nodes, entry) if (entry := self.entry_node) else self.nodes
 
     def for_clients(self) -> "Target":
-        """Returns the service as its clients know it: with an entry address, that is its only node."""
+        """Returns the service as its clients see it: an entry address, if it has one, replaces its nodes."""
         if (entry := self.entry_node) is None:
             return self
         return replace(self, nodes=(entry,), connection=entry.connection, selector={})

@@ -166,7 +166,7 @@ def is_place_name(name: str) -> bool:
 
 
 def seal_driver_secrets(driver: str, params: Mapping[str, object]) -> Json:
-    """Returns the parameters of a node's driver as they may be stored."""
+    """Returns a driver's parameters with their secrets sealed, so that they may be stored."""
     logins = ("password", "passphrase") if driver == "ssh" else ()
     return {
         name: seal(value) if name in logins and isinstance(value, str) else value

@@ -108,7 +108,7 @@ class Node:
 
     @property
     def protocol(self) -> str:
-        """tcp or udp, of the link between clients and the node."""
+        """Returns `tcp` or `udp`, the protocol between clients and the node."""
         return "udp" if self.upstream.startswith(UDP) else "tcp"
 
     @property

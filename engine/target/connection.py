@@ -213,7 +213,7 @@ class _Context(ssl.SSLContext):
 def _build_tls_context(
     ca: str, certificate: str, key: str, verify: bool, verify_name: bool, server_name: str, http2: bool
 ) -> ssl.SSLContext:
-    """Builds a cached TLS context. `http2` only keeps contexts apart, as httpx makes its own offer HTTP/2."""
+    """Builds a cached TLS context. `http2` is only a cache key, since httpx changes its context for HTTP/2."""
     context = _Context(ssl.PROTOCOL_TLS_CLIENT)
     context.server_name = ascii_host(server_name)
     for path in filter(None, ("" if ca == "system" else ca, certificate, certificate and key)):

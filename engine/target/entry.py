@@ -42,7 +42,7 @@ def seal_entry(entry: str) -> str:
 
 
 def entry_connection(entry: str, nodes: Connection) -> Connection:
-    """Adapts the nodes' connection to the entry address, which has no port for checks and is no Sentinel."""
+    """Returns the connection settings for the entry address: those of the nodes, overridden by its URL."""
     own = {"port": None, "sentinel": "", **split_entry(entry)[1]}
     merged = {name: getattr(nodes, name) | own.get(name, {}) for name in ("options", "url_options")}
     return replace(nodes, **own | merged)

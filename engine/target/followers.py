@@ -39,12 +39,12 @@ class Follower(NamedTuple):
 
     @property
     def lateness(self) -> str:
-        """The words for a delayed follower that follow its name in a sentence."""
+        """Returns words such as `applies changes with a delay of 5 s`, to follow the node's name."""
         return f"applies changes with a delay of {text.limit(self.delay, 'duration')}"
 
 
 def in_order(followers: Mapping[str, Follower]) -> list[str]:
-    """Returns the names by kind, voters first. Followers that are alike keep the order of their service."""
+    """Returns the followers' names sorted by kind, with voters first within a kind. Ties keep their order."""
     kinds = list(FollowerKind)
     return sorted(followers, key=lambda name: (kinds.index(followers[name].kind), not followers[name].votes))
 

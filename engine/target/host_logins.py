@@ -18,7 +18,7 @@ _is_lent: ContextVar[bool] = ContextVar("is_lent", default=False)
 
 
 def withhold() -> None:
-    """Keeps the logins from connections that leave it open. A process that serves several users calls this at its start."""
+    """Denies this account's database logins to connections without `host_login`. Multi-user processes call it."""
     global _is_withheld
     _is_withheld = True
 
@@ -48,7 +48,7 @@ def would_use(kind: str, connection: Connection) -> bool:
 
 
 def pin_refusal(service: Target) -> Target:
-    """Writes a refusal of this process into the service, so that child processes and later rollbacks follow it too."""
+    """Sets `host_login` to false if this process withholds its logins, so that children and rollbacks do too."""
     if may_use(service.connection) or not any(would_use(kind, Connection()) for kind, _ in kinds.built_in()):
         return service
     return replace(service, connection=replace(service.connection, host_login=False))

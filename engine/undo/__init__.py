@@ -127,7 +127,7 @@ def prepare(
     peers: Sequence[Node] = (),
     lease: float = LEASE,
 ) -> UndoRecord:
-    """Writes the record of a fault that is about to be injected for `seconds`; `peers` as in `faults.NodeFault`.
+    """Writes the undo record of a fault that is about to be injected for `seconds`. `peers` is as in `NodeFault`.
 
     It is healed earlier if no `renew` comes for `lease` seconds.
 
@@ -275,7 +275,7 @@ def _refuse_second_fault(state: Path, node: Node, fault: Fault, run: str, step: 
 
 
 def excludes(record: UndoRecord, node: Node, fault: Fault) -> bool:
-    """Whether the fault of `record` keeps `fault` off the node. A link takes one fault of each kind."""
+    """Returns whether the active fault of `record` forbids `fault` on this node. A link takes one fault of each kind."""
     same_kind = record.fault == FAULTS.name_of(type(fault))
     return read_node({**record.node, "connection": None}).key == node.key and (
         record.driver != "link" or same_kind
@@ -356,7 +356,7 @@ def discard(state: Path, record: UndoRecord) -> None:
 
 
 def shorten(state: Path, record: UndoRecord, seconds: float) -> UndoRecord:
-    """Lets a fault that is prepared, but not injected yet, end in `seconds` at the latest."""
+    """Moves the end of a prepared, not yet injected fault forward to at most `seconds` from now."""
     with store.lock(state, record.id):
         if seconds < remaining(record) and not is_clean(state, record):
             record = _with_earlier_end(record, seconds)
@@ -473,13 +473,13 @@ def heal_and_wait(state: Path, id: str) -> Healed | None:
 
 
 def _read_closed(state: Path, record: UndoRecord) -> Healed:
-    """Returns what became of a record that the warden, or a person, has closed meanwhile."""
+    """Returns the result of a rollback that the warden or a person has completed meanwhile."""
     closed = record_of(state, record.id) or record
     return Healed(replace(closed, captured=record.captured), closed.state, closed.text)
 
 
 def heal_again(state: Path, record: UndoRecord, stay_up: float) -> Healed | None:
-    """Reopens a clean record whose node has exited again. It is clean once the node has run for `stay_up` seconds.
+    """Repeats the rollback of a node that has exited again, until it has run for `stay_up` seconds.
 
     `record` is as it was before the rollback, with what was captured.
     """
@@ -493,7 +493,7 @@ def heal_again(state: Path, record: UndoRecord, stay_up: float) -> Healed | None
 
 
 def acknowledge(state: Path, id: str, by: str) -> UndoRecord | None:
-    """Closes a fault that could not be read back as gone, because `by` has checked the system.
+    """Marks a stuck or unverified fault as resolved, because the user `by` has checked the system.
 
     None where it is closed already. Raises Refused while the fault is not healed.
     """

@@ -16,8 +16,8 @@ POLL_INTERVAL = 1.0  # seconds
 
 
 def faults_above(state: Path, id: str) -> list[str]:
-    """Returns the ids of the faults to roll back before record `id`, if that keeps a node on other disks: the run's other
-    faults on the node, which may start it too.
+    """Returns the ids of the run's other faults on the node if record `id` keeps it on other disks. They are rolled back
+    first, since they may start it too.
     """
     record = record_of(state, id)
     if record is None or record.fault != own_disks.NAME:

@@ -38,7 +38,7 @@ def note_before_rollback(state: Path, record: UndoRecord, succession: Captured |
 
 
 def _captures(record: UndoRecord) -> list[Captured]:
-    """Returns what the fault has captured, and what was captured to start its node again."""
+    """Returns the record's captured data: that of the fault, and that for starting its node again."""
     return [captured for captured in (record.captured, record.captured.get("life")) if captured]
 
 

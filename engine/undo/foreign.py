@@ -123,7 +123,7 @@ def _why_not_here(name: str) -> str:
 
 
 def _origin(name: str) -> str:
-    """Loads what a rollback needs of a fault or a store, and names it. Returns "" for a built-in or unknown one."""
+    """Loads another package's fault or store and names its code, or returns "" for a built-in or unknown one."""
     if name.startswith(STORE):
         entries = [
             registry.entry_point(file.name)

@@ -176,7 +176,7 @@ def is_out_of_reach(record: UndoRecord) -> bool:
 
 
 def fault_class(name: str) -> type[Fault]:
-    """The class that a record names. Raises BadInput."""
+    """Returns the class of the fault with this name, also of a standing one. Raises BadInput."""
     return STANDING.get(name) or FAULTS.get(name)
 
 

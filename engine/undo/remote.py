@@ -103,7 +103,7 @@ def _answer_in_background(state: Path, message: Message) -> Mapping[str, object]
 
 
 def _await(state: Path, message: Message) -> Mapping[str, object]:
-    """Returns the answer to a slow message, or "busy" again after BUSY_AFTER seconds."""
+    """Waits for the answer to a slow message and returns it, or "busy" again after BUSY_AFTER seconds."""
     if (work := _busy.get(message["id"])) is None:
         raise Unreachable(f"The engine on {os.uname().nodename} was restarted before it could answer.")
     return _busy.pop(message["id"]).result() if wait([work], BUSY_AFTER).done else {"busy": message["id"]}

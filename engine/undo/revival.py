@@ -24,7 +24,7 @@ def capture(node: Node, peers: Sequence[Node]) -> Captured:
 
 
 def after(state: Path, record: UndoRecord, fault: ReadBack, patience: float) -> ReadBack:
-    """Starts the node again if it has ended under the `fault` that is now gone. Returns what was read back of both."""
+    """Restarts the node if it died under a fault that is now gone, and adds the outcome to the result `fault`."""
     if not fault.gone or "life" not in record.captured:
         return fault
     (driver,) = record.node["driver"]
@@ -36,7 +36,7 @@ def after(state: Path, record: UndoRecord, fault: ReadBack, patience: float) -> 
 
 
 def _keeps_down(other: UndoRecord, stop: UndoRecord) -> bool:
-    """Whether another fault is active on the node, or has ended what the node depends on. Its rollback starts the node."""
+    """Returns whether the rollback of `other`, an active fault on the node or its dependency, will start it."""
     if other.id == stop.id or other.state not in ("injecting", "active"):
         return False
     if other.node.get("driver") == stop.node["driver"]:

@@ -106,7 +106,7 @@ def recent(state: Path, count: int) -> list[UndoRecord]:
 
 
 def prune(state: Path) -> None:
-    """Deletes the records of faults that were healed more than RETENTION ago; the events of their runs stay."""
+    """Deletes the closed records after RETENTION, and the stored start commands of nodes after REMEMBERED_RETENTION."""
     for path in (*(folder(state) / "done").glob("*.json"), *folder(state).glob(".*.json.*")):
         if _modified_at(path) < time.time() - RETENTION:
             path.unlink(missing_ok=True)
@@ -123,7 +123,7 @@ def _modified_at(path: Path) -> float:
 
 
 def exists(state: Path, id: str) -> bool:
-    """Whether there is a record, also an unreadable one, of a fault that is not known to be clean."""
+    """Returns whether the fault still has an open undo record, even an unreadable one."""
     return (folder(state) / f"{id}.json").exists()
 
 

@@ -160,7 +160,7 @@ class Healing:
     ended: float | None = None
 
     def blocks_retry(self) -> bool:
-        """Whether the attempt goes on, or ended less than its retry delay ago."""
+        """Returns whether this attempt at a rollback still runs, or ended less than its retry delay ago."""
         if not self.future.done():
             return True
         self.ended = self.ended or time.monotonic()
@@ -172,7 +172,7 @@ class Healing:
 
 
 def due(state: Path, record: undo.UndoRecord, healings: dict[str, Healing], halted: bool) -> bool:
-    """Whether the fault must be healed now: it has expired or everything is halted, and no attempt blocks it."""
+    """Returns whether to roll the fault back now: it has expired or all is halted, and no attempt is too recent."""
     if not (halted or undo.expired(state, record)):
         return False
     return record.id not in healings or not healings[record.id].blocks_retry()

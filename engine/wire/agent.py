@@ -21,7 +21,7 @@ def use(post: Post, present: Callable[[], set[str]] = set) -> None:
 
 
 def has_board() -> bool:
-    """Whether messages can reach agents at all, as in the dashboard."""
+    """Returns whether this process can send messages to agents, as the dashboard can."""
     return _post is not None
 
 

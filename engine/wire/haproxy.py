@@ -14,7 +14,7 @@ SERVER = "2"  # the type of a row that is about a server, not about a frontend o
 
 
 async def answers_by_server(where: str, login: str = "", tls: ssl.SSLContext | None = None) -> dict[str, int]:
-    """How many requests each server has answered since HAProxy began; connections where it balances plain TCP.
+    """Returns how many requests, or plain TCP connections, each server has handled since HAProxy started.
 
     `where` is the URL of the statistics page, or the path of the admin socket; `login` is `user:password`. Raises WireError.
     """

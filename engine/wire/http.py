@@ -211,7 +211,7 @@ class Http(Closing):
     async def browse(
         self, data: bytes, *, is_calm: bool, head: bool = False, skim: Skim | None = None
     ) -> Response:
-        """As `exchange`, but repeats a request whose kept connection was closed before the answer, as browsers do.
+        """Sends a request, and repeats it if a kept connection closes before the answer, as browsers do.
 
         It always repeats one that the server can't have read. Only if `is_calm` says that no fault can be the cause,
         it also repeats one that changes nothing. Each request then gets a new connection, so that none needs a repeat.
@@ -228,7 +228,7 @@ class Http(Closing):
                     raise
 
     async def _reads_only_one(self, data: bytes) -> bool:
-        """Tries whether the server ends each connection after its first answer. Then it has not read `data`."""
+        """Tests whether the server closes each connection after one answer, in which case it has not read `data`."""
         if self.has_kept:
             return False
         host = re.search(rb"\r\nHost: ([^\r]*)", data)

@@ -5,7 +5,7 @@ from urllib.parse import quote
 
 
 def ascii_host(host: str) -> str:
-    """`xn--mbel-5qa.test` for `möbel.test`. A name that has no such form is returned as it is."""
+    """Returns the IDNA form of a host name, such as `xn--mbel-5qa.test` for `möbel.test`, or else the name itself."""
     if host.isascii():
         return host
     import idna  # not above: few names need it

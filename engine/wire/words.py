@@ -55,7 +55,7 @@ def error_of(body: bytes, sent: Mapping[str, str], secrets: Iterable[str] = ()) 
 
 
 def message_in(data: Any) -> str:
-    """The message of a JSON error, not masked."""
+    """Returns the message in a parsed JSON error, without masking its secrets, or ""."""
     if isinstance(data, dict):
         return next(filter(None, (message_in(data.get(name)) for name in MESSAGE_FIELDS)), "")
     if isinstance(data, list) and data:

@@ -59,7 +59,7 @@ class Workload(ABC):
 
     @property
     def chooses_nodes(self) -> bool:
-        """Returns whether its clients turn to particular nodes, and so not to an entry address."""
+        """Returns whether the workload's clients connect to particular nodes, and not to an entry address."""
         return self.placement != "failover" or self.read_from != "leader"
 
     @property
@@ -94,7 +94,7 @@ class Workload(ABC):
         return next((call for call in self.final_calls() if call.key == write.key), None)
 
     def shows(self, write: Call, answer: Any) -> bool:
-        """Returns whether the answer to `read_of(write)` has what was written. No other client is active."""
+        """Returns whether `answer`, the result of `read_of(write)`, has what was written. No other client is active."""
         return answer is not None
 
     def objects(self) -> tuple[str, ...]:
@@ -102,7 +102,6 @@ class Workload(ABC):
         return ()
 
     def initial_values(self) -> dict[str, int]:
-        """Returns the first value of each object."""
         return {}
 
     def line(self) -> str:

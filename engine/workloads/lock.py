@@ -67,7 +67,7 @@ class Lock(Workload):
         return (Call("write", number, SETUP) for number in itertools.count(1))
 
     def is_write(self, call: Call) -> bool:
-        """Counts every call as a write, since on their own, the reads would pause whenever a holder stalls."""
+        """Counts every call as a write. Reads counted apart would seem to pause whenever a holder stalls."""
         return True
 
     def read_of(self, write: Call) -> Call:

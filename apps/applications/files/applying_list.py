@@ -29,7 +29,7 @@ LISTED = ListedTest.State.LISTED
 
 
 def save_test_list(changes: Changes, entry: Target, services: Sequence[Target]) -> None:
-    """Saves the file's settings, tests and schedule. `services` are all of the application."""
+    """Saves the file's settings, tests and schedule. `services` are all services of the application."""
     with changes.locate_errors("target"):
         refuse_unless_editable(entry)
     test_list = proposals.list_of(entry)
@@ -67,10 +67,10 @@ def _save_settings(changes: Changes, test_list: ListOfTests) -> None:
 
 
 def _save_questions(changes: Changes, test_list: ListOfTests, services: Sequence[Target]) -> list[ListedTest]:
-    """Lists the file's questions, and agrees to what a plan says that they kill or change.
+    """Puts the file's built-in tests (questions) on the list, with consent to what they kill or change.
 
-    That plan asks no node, so the result does not depend on which nodes are up. It therefore has no evidence that
-    data survives, and takes that for granted. The plan of each run decides on the data with the list's own settings.
+    The plan for this contacts no node, so the result does not depend on which nodes are up. It therefore assumes that
+    data survives. The plan of each run decides on the data with the list's own settings.
     """
     asked = tuple(sorted({each.question for each in changes.file.questions}))
     options = replace(test_list.options, also=asked, allow_data_loss=True)
@@ -114,7 +114,7 @@ def _save_questions(changes: Changes, test_list: ListOfTests, services: Sequence
 
 
 def _overlaps_listed_callers(place: Place, listed: Sequence[Place]) -> bool:
-    """Returns whether this is the test of all callers at once, where the list tests them one by one."""
+    """Returns whether `place` tests all callers of a service at once, while the list tests them one by one."""
     return place.service == place.dependency and any(other[1:] == place[1:] for other in listed)
 
 

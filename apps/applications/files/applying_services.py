@@ -94,7 +94,7 @@ class Services:
             )
 
     def _document_to_save(self, given: Json, before: Json) -> Json:
-        """Returns the service of the file, with what it keeps of its stored document."""
+        """Returns the document to save: the `given` service, completed from its stored document `before`."""
         if given.get("environment") not in (None, own := file.own_environment(self._file.data)):
             why = (
                 f"The file describes {own}, and a service can't be in another environment. Remove this line."
@@ -243,7 +243,7 @@ def _with_dependencies_to_keep(data: Json, row: Target) -> Json:
 
 
 def _merge_mappings(first: object, second: object) -> object:
-    """Returns the keys of both mappings. Where one is something else, it is returned so that saving refuses it."""
+    """Merges two mappings. If either is not a mapping, returns that value, so that saving refuses it."""
     first, second = first or {}, second or {}
     if isinstance(first, dict) and isinstance(second, dict):
         return first | second

@@ -48,7 +48,7 @@ class Changes:
             ) from None
 
     def save(self, kind: str, name: str, before: Json | None, save: Callable[[], Json]) -> bool:
-        """Calls `save`, and notes the change. Rolls back and returns False if its document equals `before`."""
+        """Calls `save` and records the change. Rolls back and returns False if `save` returns `before`."""
         with transaction.atomic():
             if (after := save()) == before:
                 transaction.set_rollback(True)
@@ -62,7 +62,7 @@ class Changes:
         self.made.append(Change("add" if before is None else "change", kind, name, details))
 
     def remove(self, kind: str, name: str, remove: Callable[[], object]) -> None:
-        """Removes what the file lacks, or without `prune` says that it stays."""
+        """Removes an item that the file lacks if `prune` is set, and otherwise notes that it is kept."""
         if self.prune:
             remove()
             self.made.append(Change("remove", kind, name))

@@ -136,7 +136,7 @@ class _VariableExtractor:
         return replaced | ({"nodes": listed} if listed else {})
 
     def replace(self, value: Any, path: list[str]) -> Any:
-        """Returns the value with variables for all that belongs to one environment.
+        """Returns the value with a variable in place of each part that is specific to one environment.
 
         `path` has the name of the value's owner, and then the keys that lead to the value.
         """

@@ -82,7 +82,7 @@ def journeys_of(service: Target) -> dict[Journey, Json]:
 
 
 def is_journey_within(document: Json, services: Collection[str]) -> bool:
-    """Returns whether a file with these services can have this journey."""
+    """Returns whether the journey uses only these services."""
     return set(journeys.definition_of(document).services) <= set(services)
 
 
@@ -93,7 +93,7 @@ def experiment_document(experiment: Experiment) -> Json:
 
 
 def experiment_text(experiment: Experiment) -> str:
-    """Returns its YAML. A secret that was sealed within a comment is left out."""
+    """Returns the experiment's YAML, without any secret that was sealed within a comment."""
     with all_that_is_seen():
         text = export_experiment(experiment)
     for comment in find_comments(text):
@@ -102,7 +102,7 @@ def experiment_text(experiment: Experiment) -> str:
 
 
 def tests_within(test_list: ListOfTests, services: Collection[Target]) -> tuple[list[ListedTest], int]:
-    """Returns the listed tests that a file with these services can have, and the number of the others."""
+    """Returns the listed tests that need only these services, and the number of the other tests."""
     keys = {service.pk for service in services}
 
     def is_within(test: ListedTest) -> bool:

@@ -13,6 +13,6 @@ def needed_runs() -> Iterator[int]:
 
 
 def follow_service_deletion(target: Target) -> None:
-    """Leaves the signed reports with the service's team, and deletes the links to unsigned ones."""
+    """Hands a deleted service's signed reports to its team, and deletes the links to unsigned reports."""
     SignedReport._base_manager.filter(entry=target).update(last_team=target.team_id)
     RecoveryShare._base_manager.filter(entry=target, signed=None).delete()

@@ -149,7 +149,7 @@ def revoke_link(request: HttpRequest, pk: int) -> HttpResponse:
 @login_not_required
 @require_GET
 def show_shared(request: HttpRequest, token: str, form: str = "") -> HttpResponse:
-    """Answers with the page, or with the file `form`. All readers get the same cached answer."""
+    """Returns a shared report as a page, or as a file in the format `form`. The answer is cached for all readers."""
     link = RecoveryShare.find(token)
     if link is None or form not in ("", *files.FILES):
         raise Http404

@@ -23,4 +23,5 @@ def habit_expression(path: str = "") -> Concat:
 
 
 def group_by_habit(rows: Iterable[Finding]) -> list[list[Finding]]:
+    """Groups the findings that have the same tested service and the same cause (a habit)."""
     return wording.by_habit(rows, lambda row: (row.target_id, wording.habit_of(row.shown)))

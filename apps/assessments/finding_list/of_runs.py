@@ -25,7 +25,7 @@ log = logging.getLogger(__name__)
 
 
 def store_run_findings(run_id: int) -> None:
-    """Stores the findings of an ordinary run. Repeating it changes nothing.
+    """Stores the findings of a run that is not part of an assessment or search. Repeating it is harmless.
 
     An error here must not cost the run its result, so the tick tries once more.
     """
@@ -40,7 +40,7 @@ def store_run_findings(run_id: int) -> None:
 
 
 def store_unread_runs() -> None:
-    """Stores the findings of unread runs, for as long as a page or a tick can wait."""
+    """Stores the findings of the runs whose findings are still missing, for up to `MAX_DELAY` seconds."""
     deadline = time.monotonic() + MAX_DELAY
     with everything(), suppress(DatabaseError):  # the next call goes on
         while time.monotonic() < deadline and (unread := UnreadRun.objects.first()):
@@ -50,7 +50,7 @@ def store_unread_runs() -> None:
 
 
 def involved_services(run: Run) -> list[Involved]:
-    """Returns the run's services under the names that they had then. A run of one service stores none."""
+    """Returns the run's services under the names that they had during the run."""
     if involved := run.involved_services():
         return list(involved)
     (own,) = of_services([run.target.name], environment=run.target.environment.name)
@@ -75,7 +75,7 @@ def why_not_passed(run: Run, record: RunRecord | None, source: Source | Finding)
 
 
 def _faults_and_limits(result: Result) -> set[tuple[str, str]]:
-    """Returns what the run tested. Journeys can change while the experiment stays the same."""
+    """Returns the run's faults and limits, which can change with a journey while the experiment does not."""
     limits = {(each.name, each.expected) for each in (*result.expectations, *result.checks)}
     return limits | {(fault.id, fault.name) for fault in result.faults}
 
@@ -133,7 +133,7 @@ def _build_source(run: Run, record: RunRecord, found: Found) -> Source:
 
 
 def _is_outdated(row: Finding, source: Source, run: Run) -> bool:
-    """Whether a later run has decided already, as when an old run is analyzed again."""
+    """Returns whether a later run has already shown or cleared the finding, as when an old run is analyzed again."""
     known = sources.load_sources(row) if row.pk else []
     deciding = [s for s in known if s.experiment_id == source.experiment_id or row.state == row.State.CLOSED]
     if any((each.cleared_at or each.seen_at) > source.seen_at for each in deciding):

@@ -17,7 +17,7 @@ COLUMNS = ("pk", "key", "state", "is_risk", "fault", "run", "sources__run", "see
 
 
 def apply_findings_to_trials(trials: Trials) -> Trials:
-    """Returns the trials, with a fault failed while its defect is open, and a run passed once fixed."""
+    """Returns the trials with a failure for each unclosed defect, and with the runs of fixed ones as passed."""
     if not trials:
         return trials
     with everything():  # a score is the same for each reader

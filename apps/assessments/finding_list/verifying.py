@@ -108,7 +108,7 @@ def verify(
 
 
 def latest_verification(row: Finding) -> Verification | None:
-    """Returns how the latest repeat of the finding's test stands, or None if there was none."""
+    """Returns the state of the finding's latest *Verify fix*, or None if there was none."""
     if row.state == Finding.State.CLOSED:
         proofs = map(later_runs.proof_of_fix, row.sources.exclude(trials=None))
         text = next((f"{GONE} {proof.reason}" for proof in proofs if proof.is_fixed), GONE)
@@ -128,7 +128,7 @@ def latest_verification(row: Finding) -> Verification | None:
 
 
 def _unproven_verification(row: Finding, since: datetime) -> Verification | None:
-    """Returns the outcome of a finding that depends on timing, if a run since then has one."""
+    """Returns the state of a timing-dependent finding's unproven fix, or None without a run after `since`."""
     for proof in map(later_runs.proof_of_fix, row.sources.filter(cleared_at=None).exclude(trials=None)):
         run = Run.objects.filter(pk__in=[trial.run for trial in proof.trials[-1:]]).first()
         if run and sources.start_time(run) >= since:

@@ -28,7 +28,7 @@ def add_passes(source: Source, passes: Iterable[Trial]) -> bool:
 
 
 def add_failure(source: Source, run: str, *, has_burst: bool) -> None:
-    """Saves a run that showed the same loss under another key. Earlier passes no longer count."""
+    """Records a run that showed the same data loss as another finding. Earlier passes no longer count."""
     _keep_newest_trials(
         source, [*proof_of_fix(source).trials, Trial(run, is_shown=True, has_burst=has_burst)]
     )
@@ -36,7 +36,7 @@ def add_failure(source: Source, run: str, *, has_burst: bool) -> None:
 
 
 def forget_run(source: Source, run_id: int) -> None:
-    """Removes a run that proves nothing, perhaps only since its new analysis, from the trials."""
+    """Removes a run from the source's trials, as when a new analysis shows that it proves nothing."""
     known = proof_of_fix(source).trials
     if (kept := [trial for trial in known if trial.run != str(run_id)]) != known:
         _keep_newest_trials(source, kept)
@@ -44,7 +44,7 @@ def forget_run(source: Source, run_id: int) -> None:
 
 
 def carry_over_trials(earlier: Source, source: Source) -> None:
-    """Gives the unsaved `source` the history of the one that it replaces, unless that is long closed."""
+    """Copies the trials of `earlier` to the unsaved `source` that replaces it, unless `earlier` is long closed."""
     before = _before_relapse(earlier, source) if earlier.cleared_at else proof_of_fix(earlier)
     if not (before and before.situation):
         return
@@ -64,7 +64,7 @@ def carry_over_trials(earlier: Source, source: Source) -> None:
 
 
 def _before_relapse(closed: Source, source: Source) -> trials.Proof | None:
-    """Returns the runs that closed a finding which is back soon, since it may show only in some runs."""
+    """Returns the runs that closed a finding if it came back soon, since they may have passed by luck."""
     if not (closed.cleared_by_id and closed.cleared_at):
         return None
     if not closed.cleared_at < source.seen_at < closed.cleared_at + RELAPSE:

@@ -12,7 +12,7 @@ ONLY_THIS = "Only this finding was tested"
 
 
 def describe_outcome(assessment: Assessment, row: Finding, report: Report) -> tuple[str, Verdict]:
-    """Returns the outcome in a few words, such as `Fixed`, with the verdict that it deserves."""
+    """Returns the outcome of a *Verify fix* in a few words, such as `Fixed`, and its verdict."""
     if assessment.state != Assessment.State.DONE:
         return "Verify fix", Verdict.VIOLATED if report.findings else Verdict.UNKNOWN
     if row.history.filter(kind=FindingEvent.Kind.FIXED, assessment=assessment).exists():

@@ -50,7 +50,7 @@ def adjust_to_finding(run: Run, definition: Definition) -> Definition:
 
 
 def start_next_run(run: Run) -> None:
-    """Repeats a run that was inconclusive or may have passed by luck, and else goes on to the next experiment."""
+    """Continues *Verify fix*: repeats an inconclusive or possibly lucky run, or starts the next experiment."""
     if not (repeat := _find_repeat(run)):
         return
     Repeat.objects.filter(pk=repeat.pk).delete()
@@ -69,7 +69,7 @@ def start_next_run(run: Run) -> None:
 
 
 def follow_assessment(assessment: Assessment) -> None:
-    """Goes on to the finding's experiments, if this finished assessment has verified its own part."""
+    """Continues *Verify fix* with the finding's experiments, if the assessment's own test has passed."""
     if not (repeat := Repeat.objects.filter(assessment=assessment).first()):
         return
     Repeat.objects.filter(pk=repeat.pk).delete()

@@ -86,7 +86,7 @@ def withdraw_source(row: Finding, source: Source, run: Run) -> None:
 
 
 def covers(passed: Source, other: Source) -> bool:
-    """Returns whether `other` needs no run of its own: it is the same test, or it can't run any more."""
+    """Returns whether a pass of `passed` also clears `other`: it is the same test, or `other` can't run any more."""
     if not other.is_assessment and (other.experiment is None or other.experiment.archived):
         return True
     one, two = Found.from_dict(passed.data), Found.from_dict(other.data)
@@ -114,7 +114,7 @@ def _close_or_show_next(row: Finding, kind: str, run: Run, assessment: Assessmen
 
 
 def _copy_into_finding(row: Finding, source: Source) -> None:
-    """Copies what the source has seen into the finding, without saving it."""
+    """Copies the source's data, services and run into the finding, without saving it."""
     found, keys = Found.from_dict(source.data), {each["name"]: each["key"] for each in source.involved}
     services = Target.objects.in_bulk(keys.values())
     names = found.service, found.dependency, found.affected

@@ -66,7 +66,7 @@ class Present:
         return objectives.strictest(self._objectives, self.members[entry])
 
     def bases_of_tests(self, tests: Collection[ListedTest]) -> dict[ListedTest, Basis]:
-        """Returns what a result of each test would rest on now."""
+        """Returns each test's basis: checksums of the experiment, objectives, journeys and nodes as they are now."""
         current = current_versions(tests)
         return {test: self.of_test(test, current.get(test.experiment_id)) for test in tests}
 
@@ -142,7 +142,6 @@ _OF_JOURNEYS = ("target", "document", "services", "reset_at")
 
 
 def current_versions(tests: Iterable[ListedTest]) -> dict[int | None, ExperimentVersion]:
-    """Returns the newest version of each test's experiment, by the experiment's key."""
     own = ExperimentVersion._base_manager.filter(experiment=OuterRef("experiment")).order_by("-number")
     rows = ExperimentVersion._base_manager.filter(
         experiment__in=[test.experiment_id for test in tests if test.experiment_id],
@@ -152,7 +151,7 @@ def current_versions(tests: Iterable[ListedTest]) -> dict[int | None, Experiment
 
 
 def first_change(then: Basis, now: Basis) -> str:
-    """Returns the first part that differs, in words, or "" if none does."""
+    """Returns a phrase that names the first part in which two bases differ, or "" if none does."""
     return next((words for part, words in CHANGES.items() if then.get(part) != now.get(part)), "")
 
 

@@ -54,7 +54,7 @@ def follow_audit_log(entry: Entry) -> None:
 
 
 def note_change() -> None:
-    """Has all lists checked for changes once, after the transaction commits."""
+    """Schedules one check of all lists for changes, to run after the transaction commits."""
     _has_changed.set(True)
     transaction.on_commit(_store_noted_changes, robust=True)
 
@@ -123,7 +123,7 @@ def _read_names(entries: Sequence[Target], contents: Mapping[int, Content]) -> d
 
 
 def _versions_at(entries: Collection[int], moment: datetime) -> QuerySet[VersionOfList]:
-    """Returns the version that each list had just before the moment, or else its first one."""
+    """Returns the version that each list had at `moment`, or its first version if it had none yet."""
     own = VersionOfList._base_manager.filter(test_list=OuterRef("pk")).values("pk")
     before, first = own.filter(since__lte=moment).order_by("-since", "-pk"), own.order_by("since", "pk")
     lists = ListOfTests._base_manager.filter(entry__in=list(entries))
@@ -132,14 +132,14 @@ def _versions_at(entries: Collection[int], moment: datetime) -> QuerySet[Version
 
 
 def _replaced_versions(entries: Collection[int], moment: datetime) -> list[VersionOfList]:
-    """Returns the versions at the moment of those lists that have changed since. The others are as they are now."""
+    """Returns the version at `moment` of each list that has changed since then."""
     later = VersionOfList._base_manager.filter(test_list__entry__in=list(entries), since__gt=moment)
     changed = set(later.values_list("test_list__entry", flat=True))
     return list(_versions_at(changed, moment)) if changed else []
 
 
 def contents_at(entries: Collection[int], moment: datetime) -> dict[int, Content]:
-    """Returns what the applications were at this moment, by the key of each entry service."""
+    """Returns each application's services, objectives and tests at `moment`, by its entry service's key."""
     versions = _replaced_versions(entries, moment)
     keys = [key for version in versions for key, _, _ in version.tests]
     tests = ListedTest._base_manager.select_related("test_list").in_bulk(keys)
@@ -157,7 +157,7 @@ def contents_at(entries: Collection[int], moment: datetime) -> dict[int, Content
 
 
 def _without_later_tests(content: Content, moment: datetime) -> Content:
-    """Removes the tests added after `moment`, since no version may be old enough to tell."""
+    """Returns the content without the tests added after `moment`, which a list's first version may have."""
     bases = {test: own for test, own in content.bases.items() if not test.added_at or test.added_at < moment}
     return content._replace(bases=bases)
 

@@ -74,7 +74,7 @@ def add_to_list(application: Target, experiment: Experiment, by: By) -> None:
 def _add_to_matching_lists(experiment: Experiment, by: By | None, application: Target | None = None) -> None:
     """Adds the experiment to its application's list, or only proposes it if several lists fit.
 
-    A list with a schedule also only gets a proposal, without a user `by` or if a risk to data needs confirming.
+    For a scheduled list it is also only proposed if `by` is None, or if a risk to data needs confirming.
     """
     is_chosen = application and not editing.why_foreign(
         proposals.list_of(application), experiment, basis.Present([application.pk])
@@ -103,7 +103,7 @@ def _risks_data(experiment: Experiment) -> bool:
 
 
 def _entries_of(experiment: Experiment) -> list[Target]:
-    """Returns the entry services of the applications with the experiment's service, preferring those it names."""
+    """Returns the entry services of the experiment's applications, preferring those that the experiment names."""
     target, version = experiment.target, experiment.current
     with as_team_of(target):
         keys = entries_by_service(needed_by()).get(target.pk, set())
@@ -113,9 +113,8 @@ def _entries_of(experiment: Experiment) -> list[Target]:
 
 
 def catch_up(services: Collection[int] | None = None) -> bool:
-    """Adds the experiments and assessments that no list has yet, for as long as a page or tick can wait.
-
-    Returns whether there were any.
+    """Adds the experiments and assessments that no list has yet, for up to `MAX_DELAY` seconds. Returns whether there
+    were any.
     """
     deadline, scope = time.monotonic() + MAX_DELAY, Q() if services is None else Q(target__in=services)
     with everything():

@@ -124,7 +124,7 @@ class ListedTest(models.Model):
 
     @property
     def is_foreign(self) -> bool:
-        """Whether it is an experiment that the reader may not see."""
+        """Returns whether the test is an experiment that the reader may not see."""
         return self.experiment is not None and self.experiment.target_id not in hidden.known().seen
 
     @property

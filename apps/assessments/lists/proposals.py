@@ -48,14 +48,14 @@ def questions_of(test_list: ListOfTests) -> dict[Key, ListedTest]:
 
 
 def place_of(test: ListedTest) -> Place:
-    """Returns the place of a question's test under the present names, which the reader may not be allowed to see."""
+    """Returns the test's caller, dependency and question, with present names that the reader may not be allowed to see."""
     assert test.service
     assert test.dependency
     return Place(test.service.name, test.dependency.name, test.question)
 
 
 def store_proposals(test_list: ListOfTests, planned: Planned) -> None:
-    """Stores what the application's full plan says about each test, and drops the proposals that it lacks."""
+    """Stores the tests that the application's full plan offers, and deletes the proposals that it lacks."""
     plan, involved, _ = planned
     with everything(), transaction.atomic():
         offered = store_tests(test_list, plan, plan.steps, involved)
@@ -98,7 +98,7 @@ def store_tests(
     *,
     only_new: bool = False,
 ) -> Mapping[Key, ListedTest]:
-    """Stores and returns the test of each question in these steps. Call it in a transaction, for all teams."""
+    """Stores and returns the test of each question in these steps. Call it in a transaction and in `everything()`."""
     ListOfTests.objects.select_for_update().get(pk=test_list.pk)  # so that two plans take turns
     known, found = questions_of(test_list), {}
     existing = set(
@@ -132,7 +132,7 @@ def as_team_reads(text: str, test_list: ListOfTests, involved: Iterable[Involved
 def _all_as_team_reads(
     texts: Sequence[str], test_list: ListOfTests, involved: Sequence[Involved]
 ) -> list[str]:
-    """Looks up only once which services the team sees."""
+    """Returns the texts with neutral names for the services of other teams."""
     with as_team_of(test_list.entry):
         return [text and str(veiled.redact_value({"reason": text}, involved)["reason"]) for text in texts]
 

@@ -65,7 +65,7 @@ def store_assessment(assessment: Assessment, plan: Plan, report: Report) -> None
 def _fill_first_list(
     test_list: ListOfTests, assessment: Assessment, plan: Plan, tests: Iterable[ListedTest]
 ) -> None:
-    """Makes an assessment's plan the first list. A list with a schedule gets no test without a user."""
+    """Fills a list that no user has chosen tests for with the assessment's tests, unless it has a schedule."""
     decided = test_list.tests.filter(experiment=None).exclude(state=ListedTest.State.PROPOSED)
     is_special = (
         plan.is_list or plan.verifies or assessment.finding_id or assessment.options.get("failover_command")
@@ -86,7 +86,7 @@ def _fill_first_list(
 
 
 def _is_final_result(result: ResultOfTest, assessment: Assessment, plan: Plan) -> bool:
-    """Returns whether to store the result: not while it may be repeated, nor a pass of only some calls."""
+    """Returns whether to store the result: not if its test may be repeated, or passed for only some calls."""
     if result.verdict is Verdict.UNKNOWN:
         return bool(result.run) and not assessment.active
     of_all_calls = selection.is_of_all_calls(result.question)

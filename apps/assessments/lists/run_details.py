@@ -21,7 +21,7 @@ def needed_runs() -> Iterable[int]:
 
 
 def copy_missing_details() -> None:
-    """Copies the details of some runs of earlier releases, and of runs from before their test."""
+    """Copies their runs' details into up to `BATCH` results that lack them, as those of earlier releases do."""
     store_missing(ListedResult._base_manager.all(), BATCH)
 
 

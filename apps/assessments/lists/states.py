@@ -109,7 +109,7 @@ def _find_states(
     moment: datetime | None = None,
     recent: int = 0,
 ) -> list[StateOfTest]:
-    """Returns each test's state at the `moment`, or now. `bases` has what each test rested on then."""
+    """Returns each test's state at `moment`, or now. `bases` has each test's checksums at that time."""
     if not bases:
         return []
     results = _results_before(moment).filter(test__in=[test.pk for test in bases])
@@ -143,7 +143,7 @@ def _results_before(moment: datetime | None) -> QuerySet[ListedResult]:
 
 
 def versions_of(lists: Iterable[int], moment: datetime | None = None) -> dict[int, list[Version]]:
-    """Returns the versions that the results of each list name. The first is the one that runs now, or ran then."""
+    """Returns the application versions that each list has results for, the most recently tested first."""
     named = _results_before(moment).filter(test__test_list__in=list(lists)).exclude(version="")
     rows = named.values_list("test__test_list", "version").annotate(first=Min("at"), last=Max("at"))
     found = defaultdict(list)
@@ -181,7 +181,6 @@ def tally(states: Sequence[StateOfTest]) -> Tally:
 
 
 def _newest_results(results: QuerySet[ListedResult], number: int) -> dict[int, list[ListedResult]]:
-    """Returns the newest `number` results of each test, oldest first."""
     rank = Window(RowNumber(), partition_by="test", order_by=[F("at").desc(), F("pk").desc()])
     ranked = results.order_by().annotate(rank=rank).filter(rank__lte=number)
     keys = list(ranked.values_list("pk", flat=True)) if number else []

@@ -36,6 +36,5 @@ def labels(run: Run) -> NodeLabels:
 
 
 def _active_fault_lines(run: Run) -> list[str]:
-    """Returns the lines of the faults that are active now."""
     latest = {event["data"]["id"]: event["data"] for event in run.shown_events(kind="fault")}
     return [fault["line"] for fault in latest.values() if fault["state"] == "active"]

@@ -26,7 +26,7 @@ def open_steps(assessment: Assessment) -> list[Step]:
 
 
 def remaining_steps(assessment: Assessment) -> list[Step]:
-    """Returns what *Continue* would run."""
+    """Returns the steps that *Continue* would run after a partial assessment."""
     plan = plan_of(assessment)
     if (
         assessment.state != Assessment.State.DONE

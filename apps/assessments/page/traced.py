@@ -43,7 +43,7 @@ def call_links(found: Iterable[CallFinding]) -> dict[tuple[str, str], str]:
 
 
 def tracing_run(assessment: Assessment) -> Run | None:
-    """Returns the active run that fails each call."""
+    """Returns the assessment's active run if it is the one that fails each call in turn, or else None."""
     runs = Run.objects.filter(attempt__assessment=assessment, attempt__step=EACH_CALL, state__in=Run.ACTIVE)
     run: Run | None = runs.first() if assessment.active else None
     return run

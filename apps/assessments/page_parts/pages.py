@@ -66,7 +66,7 @@ def fixed_since(every: Sequence[Card]) -> dict[str, result.Report | None]:
 
 
 def progress_context(assessment: Assessment) -> dict[str, object]:
-    """Returns the context of the part that updates every few seconds. `seen` changes with the rest."""
+    """Returns the context of the page's live progress. `seen` is a hash that changes with the rest of the page."""
     steps, run = services.progress_of(assessment), services.current_run(assessment)
     state = [assessment.state, assessment.reason, assessment.report, run and run.pk]
     return {

@@ -96,7 +96,7 @@ def _delay_lines(result: Result, start: float, end: float) -> list[Trace]:
 
 
 def _title(chart: Chart, finding: Finding, result: Result) -> str:
-    """Returns the chart's title. It says if the calls are a mean, since a finding counts only one journey."""
+    """Returns the chart's title, which says so if the calls per request are a mean of several journeys."""
     if chart.key == kinds.MARKS:
         return "Requests with wrong data"
     if chart.key != kinds.CALLS or chart.unit:
@@ -107,7 +107,7 @@ def _title(chart: Chart, finding: Finding, result: Result) -> str:
 
 
 def _fault_window(finding: Finding, result: Result) -> tuple[list[Fault], float, float]:
-    """Returns the pulses of the finding's fault, and the time from just before it until the next fault."""
+    """Returns each injection of the finding's fault, and the chart's start and end in seconds of the run."""
     step = finding.fault.partition(".")[0]
     own = [fault for fault in result.faults if fault.id.partition(".")[0] == step] or list(result.faults)
     began = min((fault.injected_at for fault in own), default=0.0)

@@ -31,7 +31,7 @@ def paper_context(assessment: Assessment, charts: int = pages_charts.MAX_CHARTS)
 
 
 def describe_results(assessment: Assessment, report: Report, cards: Sequence[pages.Card]) -> dict[str, Any]:
-    """Returns the part of the context that an unsaved assessment has too."""
+    """Returns the part of the PDF's context that also works for an unsaved assessment from a terminal."""
     return {
         **page.failures(assessment, report),
         "assessment": assessment,
@@ -51,7 +51,7 @@ def as_pdf(assessment: Assessment) -> bytes:
 
 
 def fit_into_pdf(shown: dict[str, Any]) -> bytes:
-    """Takes the context of `paper.html`, and leaves out what does not fit on the pages. Raises Refused."""
+    """Renders the context of `paper.html` as a PDF, leaving out what exceeds the page limit. Raises Refused."""
     report = shown["report"]
     most_pages = PAGES + (round(len(report.tests) / TESTS_PER_PAGE) if report.is_list else 0)
     style = SHEET.read_text(encoding="utf-8")
@@ -59,7 +59,7 @@ def fit_into_pdf(shown: dict[str, Any]) -> bytes:
 
 
 def _shorten_stepwise(shown: dict[str, Any]) -> Iterator[dict[str, Any]]:
-    """Yields the context in each of the SIZES."""
+    """Yields ever shorter versions of the context, one for each entry of `SIZES`."""
     report, cards, matrix = shown["report"], shown["cards"], shown["matrix"]
     worst = sorted(matrix, key=lambda row: -sum(tile.pill == "bad" for tile in row.tiles))
     for charts, findings, rows, untested in SIZES:

@@ -62,7 +62,7 @@ def _name_of_step(step: Step) -> str:
 
 
 def add_objectives(run: Run, definition: Definition) -> Definition:
-    """Gives a question's run the objectives of its plan, although its service may be in other applications too."""
+    """Returns the definition with its plan's objectives if the run is a built-in test. The service's own may differ."""
     with everything():
         plan = Assessment.objects.filter(attempts__run=run).values_list("plan", flat=True).first()
     is_question = plan and run.version.experiment.origin.startswith(ASSESSED)
@@ -70,12 +70,12 @@ def add_objectives(run: Run, definition: Definition) -> Definition:
 
 
 def placeholder_for_plan(entry: Target, by: str) -> Experiment:
-    """Returns the experiment that stands for the service's assessments in approvals and schedules."""
+    """Stores and returns the experiment that stands for the service's assessments in approvals and schedules."""
     return _store_placeholder(entry, WHOLE_PLAN, f"Assessment of {entry.name}", by)
 
 
 def placeholder_for_list(entry: Target, by: str) -> Experiment:
-    """Returns the experiment that stands for the application's list in approvals and schedules, under its present name."""
+    """Stores and returns the experiment that stands for the application's list in approvals and schedules."""
     return _store_placeholder(entry, WHOLE_LIST, name_of_list(entry), by)
 
 

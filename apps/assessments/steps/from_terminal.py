@@ -71,7 +71,7 @@ def tick() -> None:
 
 
 def list_refusals() -> list[Entry]:
-    """Returns the recent assessments that were not stored. They belong to no team, so few readers see them."""
+    """Returns the audit entries of recent terminal assessments that were not stored, or [] for a reader limited to teams."""
     recent = Entry.objects.filter(action=Entry.Action.REFUSED, kind=KIND, at__gt=timezone.now() - SHOWN_FOR)
     return [] if is_limited() else list(recent[:MAX_SHOWN])
 
@@ -225,7 +225,7 @@ def _store_run(given: Handover, assessment: Assessment, step: str, folder: Path)
 
 
 def _find_saved_version(given: Handover, recorded: Experiment, target: Target) -> ExperimentVersion | None:
-    """Returns the dashboard's own experiment, if it and the objectives are as in the file. Its test then gets the result."""
+    """Returns the saved experiment's version if it and the objectives match the file, so that its test gets the result."""
     row = target.experiments.filter(name=recorded.name, archived=False).first()
     version: ExperimentVersion | None = row.current if row else None
     is_same = version and normalize(version.present_document) == given.experiments.get(recorded.name)

@@ -24,7 +24,7 @@ def present_names(assessment: Assessment) -> dict[str, str]:
 
 
 def with_present_names(assessment: Assessment, step: Step) -> Step:
-    """Returns the step as it must run now. Its key stays."""
+    """Returns the step with the names that its services have now. Its key stays the same."""
     names = present_names(assessment)
     keys: references.Keys = {
         "services": {old: _keys_by_name(assessment)[old] for old, new in names.items() if old != new}
@@ -48,7 +48,7 @@ def refuse_namesakes(assessment: Assessment, step: Step, target: Target) -> None
 
 
 def planned_names(assessment: Assessment, of_run: Mapping[str, int | None]) -> dict[str, str]:
-    """Returns the plan's names by those in a run, where they differ. `of_run` has the keys of the run's services."""
+    """Maps each service's name in a run to its name in the plan, where they differ. `of_run` has their keys."""
     planned = {key: name for name, key in _keys_by_name(assessment).items()}
     return {name: planned[key] for name, key in of_run.items() if key and planned.get(key, name) != name}
 

@@ -32,7 +32,6 @@ class Progress(NamedTuple):
 
 
 def folder(state: Path) -> Path:
-    """Returns the folder with all files of the demo's servers."""
     return state / "demo"
 
 

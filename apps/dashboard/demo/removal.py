@@ -23,7 +23,7 @@ from engine.runtime.installation import UP
 
 
 def check_removable() -> None:
-    """Raises Refused unless the caller can remove all of the data now."""
+    """Raises Refused unless the user can remove all of the demo's data now."""
     with everything():
         states = dict(demo_services().values_list("pk", "demo"))
     if editable(Target, states) != set(states):

@@ -35,7 +35,7 @@ def demo_services() -> QuerySet[Target]:
 
 
 def turn_on(documents: Sequence[TargetDocument]) -> None:
-    """Registers the services of one system. Raises Refused rather than overwrite a user's service."""
+    """Registers the services of one demo system. Raises Refused rather than overwrite a user's service."""
     same = Target.objects.filter(name__in=[document["name"] for document in documents])
     if taken := same.filter(demo="").first():
         raise Refused(
@@ -77,7 +77,7 @@ def _set_demo_state(service: Target, demo: Target.Demo) -> None:
 
 
 def _services_of_old_demos(folder: Path) -> list[Target]:
-    """Recognizes the services of demos up to 0.4.0 by their files, also in a state directory that has moved."""
+    """Returns the unmarked services of demos up to 0.4.0, found by their files even if the state directory has moved."""
     documents = progress.last_services(state_directory())
     listed = {
         _identifying_file(one.nodes, one.connection.ca) for one in map(EngineTarget.from_dict, documents)
@@ -92,6 +92,6 @@ def _services_of_old_demos(folder: Path) -> list[Target]:
 
 
 def _identifying_file(nodes: Iterable[Node | EngineNode], certificate: str | None) -> str:
-    """Returns the first pid file, or else the certificate, which is all that the payment provider has."""
+    """Returns the first pid file of a demo service's nodes, or else its certificate, as for the payment provider."""
     pid_files = (node.control_params.get("pid_file") for node in nodes)
     return str(next(filter(None, pid_files), certificate or ""))

@@ -55,7 +55,7 @@ class DefectEvent(NamedTuple):
 
 
 def defect_events(start: datetime, end: datetime, *, is_past: bool) -> list[DefectEvent]:
-    """Returns the last event of each defect that is open or fixed, or was so in the past. The most harmful come first."""
+    """Returns the period's last event of each open or fixed defect, worst first. With `is_past`, open means at `end`."""
     columns = (
         "finding",
         "kind",

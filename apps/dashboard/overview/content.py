@@ -97,7 +97,6 @@ class Overview:
 
     @property
     def parameters(self) -> dict[str, str]:
-        """Returns the query parameters that select this period."""
         if self.days:
             return {"from": str(self.days.first), "to": str(self.days.last)}
         return {"period": str(self.period)}
@@ -220,7 +219,7 @@ class Overview:
 
     @cached_property
     def _at_end(self) -> dict[int, states.ApplicationAtMoment]:
-        """Returns the state at the period's end of each application with a row or possible objectives."""
+        """Returns the applications as they were at the period's end, for those that are listed or may have objectives."""
         limited = objectives.stored_objectives().keys()
         wanted = (one for one in self._ranked if self.is_past or not limited.isdisjoint(one.labels))
         return states.applications_at({one.entry for one in (*self.listing.rows, *wanted)}, self.end)

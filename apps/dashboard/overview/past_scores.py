@@ -24,7 +24,7 @@ class PastScores:
         return self._scores
 
     def earlier_scores(self, keys: set[int]) -> dict[int, list[int]]:
-        """Returns nothing, since a past period has no sparklines."""
+        """Returns an empty dict, since a past period has no sparklines."""
         return {}
 
 

@@ -25,7 +25,7 @@ SIGNS = (
 
 
 def read_signs() -> object | None:
-    """Returns a value that stays the same while nothing happens in any team, or None while a test runs."""
+    """Returns a fingerprint that changes on any team's activity and each minute, or None while a test runs."""
     if any(rows.exists() for rows in IN_PROGRESS):
         return None
     return time.time() // MAX_AGE, [frozenset(rows.all()) for rows in SIGNS]

@@ -63,7 +63,7 @@ class Snapshots:
         return known | _service_scores(self._changed) if self._changed else known
 
     def times(self, period: Period, end: datetime) -> list[tuple[float, float]] | None:
-        """Returns each service's good and bad times in the period, or None unless taken at about `end`."""
+        """Returns each service's uptime and downtime in the period, or None if no snapshot is from about `end`."""
         if not self._at or abs(self._at - end) > MAX_AGE:
             return None
         return [checks[str(period)] for checks in Snapshot.objects.values_list("checks", flat=True)]

@@ -132,7 +132,7 @@ class FaultSteps:
         ]
 
     def _add_place_fields(self, prefix: str) -> None:
-        """Offers the zones and hosts of the application."""
+        """Replaces the text fields for a zone and a host by choices of the application's zones and hosts."""
         for kind in places.KINDS:
             if field := self.form.fields.get(name := f"{prefix}-{kind}"):
                 names = [place.name for place in self._places() if place.kind == kind]

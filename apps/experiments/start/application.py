@@ -100,7 +100,7 @@ class Application:
         return [row for row in rows if row.environment_id == entry.environment_id]
 
     def places(self, service: Target) -> list[Place]:
-        """Returns the zones and hosts of the application, or none if users don't enter it at this service."""
+        """Returns the zones and hosts of the service's application, or [] unless it is the entry service."""
         if service.kind == WORKER or self._outermost(service) != service:
             return []
         return places_in(row.to_engine() for row in self.members(service))

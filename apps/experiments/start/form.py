@@ -299,7 +299,7 @@ def outermost_failovers(services: Sequence[Target]) -> list[Target]:
 
 
 def workloads(service: Target) -> dict[str, str]:
-    """Returns what each workload that runs on the service looks for."""
+    """Returns the workloads that fit the service, each with what it looks for, such as "lost writes"."""
     if service.kind == WORKER:
         return {JOURNEYS: "lost writes"}
     named = {kinds.facts_of(service.kind).workload: "lost writes", STALE_READS: "stale reads"}

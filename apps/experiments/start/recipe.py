@@ -69,7 +69,7 @@ class Recipe:
 
     @property
     def splits_cluster(self) -> bool:
-        """Whether a node loses its peers and keeps its clients. Only then can it acknowledge writes that get lost."""
+        """Returns whether a node is cut off from its peers but not its clients, so that it may acknowledge lost writes."""
         if self.action == CUT:
             return self.values["nodes"] == "leader" and not self.called
         is_part = self.values["nodes"] != "all" and len(self.service.nodes.all()) > 1
@@ -122,7 +122,7 @@ class Recipe:
         return self._workload == STALE_READS
 
     def document(self, path: str) -> Json:
-        """Returns the experiment's document. With a `path`, a journey requests that in place of users."""
+        """Returns the experiment's document. With a `path`, it has a journey that requests this path."""
         dependents, beside = self.application.dependents(self.service), self._also_watched()
         document: Json = {
             "name": shorten(self.name, 90),

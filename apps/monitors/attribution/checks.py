@@ -94,7 +94,7 @@ class Attribution:
         reach: Reach,
         end: datetime | None,
     ) -> bool:
-        """Returns whether the run can't explain a node's failure. It explains errors, timeouts and crashes."""
+        """Returns whether the run can't have caused this node's failure, as when something else stopped the node."""
         if all(node.name != part for node in service.nodes):
             return False
         if reach.only_clients:

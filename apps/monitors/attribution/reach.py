@@ -57,7 +57,7 @@ def current_faults() -> list[Injected]:
 
 
 def reach_of(faults: list[Injected], pids: Pids = lambda service, node: ()) -> dict[int, Reach]:
-    """Returns how the faults can affect each service, by its key. A run with a fault on it takes precedence."""
+    """Returns how the faults can affect each service, by its key. A direct fault counts before an indirect effect."""
     if not faults:
         return {}
     with everything():
@@ -106,7 +106,7 @@ def _faults_by_step(versions: set[int]) -> dict[tuple[int, str], Fault]:
 
 
 def _electors() -> list[int]:
-    """Returns the services whose checks ask them for another service's primary, and then go there."""
+    """Returns the keys of the Sentinel services, whose checks follow them to another service's primary."""
     keys = []
     for key, stored in Target.objects.values_list("pk", "connection"):
         with suppress(EngineError):

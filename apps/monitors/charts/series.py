@@ -90,7 +90,7 @@ def series_for_incident(incident: Incident) -> Series:
 
 
 def keep_for_incidents(deleted_before: datetime) -> None:
-    """Copies the lines of the real incidents whose minutes are about to be deleted."""
+    """Saves the chart data of each real incident whose per-minute buckets are about to be deleted."""
     oldest = Bucket.objects.filter(span=MINUTE).aggregate(start=Min("start"))["start"]
     if oldest and oldest < deleted_before:
         due = Incident.objects.filter(

@@ -26,7 +26,7 @@ def members(roles: Roles, known: Collection[str]) -> list[str]:
 
 
 def pick_leader(nodes: Sequence[NodeCheck], before: Roles, last: str) -> str:
-    """Returns the leader: of two, the one with more followers, or else the newer. Without one, `last` stays."""
+    """Returns the leader, or `last` if there is none. Of two, the one with more followers wins, and then the newer."""
     leaders = [node["name"] for node in nodes if node["role"] == LEADER]
 
     def rank(name: str) -> tuple[int, bool, bool]:
@@ -59,7 +59,7 @@ def find_problems(
 
 
 def _is_leaderless(nodes: Sequence[NodeCheck], roles: Roles) -> bool:
-    """Returns whether no answering node has a leader. One that follows an unreachable or unknown node has."""
+    """Returns whether no answering node has a leader. Following an unreachable or unknown node counts as having one."""
     answering = [node for node in nodes if node["role"] != DOWN]
     return bool(answering) and all(
         node["role"] == NO_LEADER or roles.get(node["source"]) in (NO_LEADER, FOLLOWER) for node in answering

@@ -10,7 +10,7 @@ def subject_of(name: str) -> str:
 
 
 def follow_rename(heartbeat: Heartbeat, former_name: str) -> None:
-    """Renames the heartbeat in the open incident, which would take it for another one. Call it in a transaction."""
+    """Renames the heartbeat in its service's open incident, so that it stays the same problem. Needs a transaction."""
     former, part = HEARTBEAT + former_name, HEARTBEAT + heartbeat.name
     for incident in Incident._base_manager.select_for_update().filter(target=heartbeat.target, ended_at=None):
         if not incident.problems or former not in incident.problems:

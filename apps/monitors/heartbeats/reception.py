@@ -34,7 +34,7 @@ class Reception:
         self._since: dict[tuple[str, int], datetime] = {}  # from when each web process is known to have run
 
     def confirm(self, before: datetime | None, now: datetime) -> datetime | None:
-        """Returns the new `confirmed_until`. It is the last sign of life of a web process, which may have died since."""
+        """Stores and returns the last time at which a web process was seen alive. A gap extends the deadlines."""
         heard = {server: now - timedelta(seconds=silence) for server, silence in _silences().items()}
         self._since = {server: min(self._since.get(server, at), at) for server, at in heard.items()}
         if not heard:

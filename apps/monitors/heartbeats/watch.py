@@ -44,7 +44,7 @@ class Heartbeats:
 
 
 def _describe_problem(heartbeat: Heartbeat) -> Problem:
-    """Describes a late or failed heartbeat. It lowers the uptime only of a worker, whose whole job it is."""
+    """Returns the problem of a late or failed heartbeat. Only a worker's uptime is lowered by it."""
     assert heartbeat.late_at
     part, is_worker = HEARTBEAT + heartbeat.name, heartbeat.target.kind == WORKER
     subject = names.subject_of(heartbeat.name)

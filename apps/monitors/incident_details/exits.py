@@ -8,7 +8,7 @@ STOPS = ("SIGKILL", "SIGTERM", "SIGINT", 0, 130, 137, 143)  # how a process ends
 
 
 def is_later_stop(incident: Incident, node: str, end: Json) -> bool:
-    """Whether the node had long been failing when it was stopped, as for a restart. A late crash is no such stop."""
+    """Returns whether the node was deliberately stopped long after it began to fail, as for a restart."""
     began = incident.began_at.timestamp()
     for at, states in incident.checks or ():
         if at >= began - 1 and states.get(node) not in (None, State.UP, State.SLOW):

@@ -34,7 +34,7 @@ class _Open:
 
 
 def group_incidents(new: Collection[Incident]) -> None:
-    """Makes these new incidents parts of those that explain them, and the other way round."""
+    """Groups the new incidents with open ones, so that each becomes a part of the incident that caused it."""
     if not new or not (needed_by := services.needed_by()):
         return
     linked = set(needed_by).union(*needed_by.values())
@@ -72,7 +72,7 @@ class _Groups:
         return self._by_key.get(one.main, one)
 
     def move_into(self, one: _Open, into: _Open) -> None:
-        """Moves a main incident with its parts. A part stays where it is, so a shared dependent joins no two causes."""
+        """Moves `one` and its parts into the group of `into`. A part stays, so a shared dependent joins no two causes."""
         if one.main == one.pk != into.main:
             for member in self._members.pop(one.pk):
                 member.main = into.main
@@ -80,7 +80,7 @@ class _Groups:
 
 
 def _join_stops(stops: list[_Open], new: set[int], groups: _Groups, entries: dict[int, set[int]]) -> None:
-    """Groups the stops that follow each other in an application. A shared service's stop joins all of its."""
+    """Groups the services of an application that stopped at about the same time. A shared service links applications."""
     latest: dict[object, _Open] = {}  # the last stop in each application
     for one in sorted(stops, key=_by_start):
         places = [(entry, one.scope) for entry in entries.get(one.service, ())]
@@ -139,12 +139,12 @@ def _store_groups(moved: list[_Open]) -> None:
 
 
 def ungroup(incidents: Collection[Incident]) -> None:
-    """Dissolves what these incidents belong to or lead, since their cause has changed."""
+    """Detaches these incidents from their main incidents and their parts, since their cause has changed."""
     if keys := [incident.pk for incident in incidents]:
         Incident.objects.filter(Q(pk__in=keys) | Q(part_of__in=keys)).update(part_of=None)
 
 
 def outlasting_parts(mains: Collection[int], ended_before: datetime) -> list[Incident]:
-    """Returns the real parts that are still open, of those main incidents that ended in time."""
+    """Returns the open parts, unless a run caused them, of those `mains` that had ended by `ended_before`."""
     parts = Incident.objects.filter(part_of__in=mains, part_of__ended_at__lte=ended_before)
     return list(parts.filter(ended_at=None, hurt=False).select_related("target").defer("logs"))

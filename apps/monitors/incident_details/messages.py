@@ -91,7 +91,7 @@ def _describe_other_parts(names: Mapping[int, str], incident: int) -> str:
 
 
 def _messages_for_remaining_parts(ended: Sequence[Incident]) -> list[Message]:
-    """Returns messages for the open parts that an ended part had stood for in a notification."""
+    """Returns messages for the still open parts of each group whose only notified part has now ended."""
     mains = {part.part_of_id for part in ended if part.part_of_id and has_told([part.pk])}
     rest = Incident.objects.filter(part_of__in=mains, ended_at=None).select_related("target").defer("logs")
     return [build_message(part, part.target.name, f"still {part.condition}") for part in rest]

@@ -10,7 +10,7 @@ GOOD = (State.UP, State.SLOW)
 
 
 def unrecovered_parts(incident: Incident, check: ServiceCheck) -> list[str]:
-    """Returns the parts that failed last, unless this closing check shows that one of them works again."""
+    """Returns the parts that failed last, or [] if the check that closes the incident shows one of them working."""
     seen = [(at, states) for at, states in incident.checks or () if at <= incident.seen_at.timestamp()]
     if not seen:
         return []

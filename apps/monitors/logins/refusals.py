@@ -33,7 +33,7 @@ class Refusal(NamedTuple):
 
     @classmethod
     def after(cls, earlier: "Refusal | None", credentials: str, at_least: float) -> Self:
-        """Returns the state after one more refusal, with a longer pause of `at_least` seconds."""
+        """Returns the state after one more refusal. Its pause grows each time, from `at_least` seconds up to a day."""
         now, tries = timezone.now(), earlier.tries if earlier else 0
         pause = min(max(FIRST_PAUSE * GROWTH ** min(tries, 10), at_least), MAX_PAUSE)
         since = earlier.since if earlier else now.isoformat()

@@ -56,7 +56,7 @@ class Session:
         self._real: dict[tuple[int, int], float] = {}  # symptoms that a new login did not end, and until when
 
     async def check(self, *, is_decisive: bool) -> Check | None:
-        """Sends one pass, or returns None while a refused login must wait. A decisive failure opens an incident."""
+        """Sends the journey once, or returns None while a refused login waits. A decisive failure opens an incident."""
         try:
             player = Player(self._journey, self._services, on_secret=lambda text, _: self._on_secret(text))
         except EngineError as error:
@@ -112,7 +112,7 @@ class Session:
         return _Played(await player.play(mark, self._user, trail), trail)
 
     def _remember_real_failure(self, played: _Played, seconds: float = logins.UNPROVED_LIFETIME) -> _Played:
-        """Remembers for some seconds that a new login does not end this symptom."""
+        """Notes for `seconds` that a new login does not cure this failure, and returns `played`."""
         self._real[played.symptom] = time.monotonic() + seconds
         return played
 

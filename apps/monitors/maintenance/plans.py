@@ -44,7 +44,7 @@ def delete(plan: PlannedMaintenance) -> str:
 
 
 def make_due_if_active(plan: PlannedMaintenance) -> None:
-    """Changes only this copy of the plan, so that it starts its maintenance again if its deletion is undone."""
+    """Makes an active plan due again, without saving, so that undoing its deletion restarts the maintenance."""
     now = timezone.now()
     if plan.until and now < plan.until == plan.target.maintenance_until:
         plan.next_at = periods.latest_start(plan, now) or plan.next_at
@@ -65,7 +65,7 @@ def start_due(now: datetime) -> dict[int, datetime]:
 
 
 def _advance(plan: PlannedMaintenance, now: datetime) -> None:
-    """Starts the period that contains `now`, if there is one. A plan without a further start is deleted."""
+    """Starts the plan's maintenance if it is due now, and stores its next start. Deletes a plan that has none."""
     if start := periods.latest_start(plan, now):
         plan.until = periods.end_of(plan, start)
         if plan.until > max(now, plan.target.maintenance_until or now):

@@ -77,7 +77,7 @@ class Sampler:
         self._nodes = nodes
 
     def take(self, check: ServiceCheck) -> None:
-        """Keeps the replica lag in a check. A node that is back gets its next sample at once."""
+        """Queues the check's replica lags as samples, and has each node that is back up sampled at once."""
         for node in check.nodes:
             if "lag" in node:
                 slot = Slot(lag=node["lag"])

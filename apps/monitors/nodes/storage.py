@@ -97,7 +97,7 @@ def latest(keys: Collection[int] | None = None) -> dict[Place, Figures]:
 
 
 def _count_restarts(buckets: Q) -> dict[Place, int]:
-    """Leaves out the nodes whose process was never seen. Django would take longer to decode the rows than to find them."""
+    """Counts the restarts of each node whose process was seen. It decodes the JSON itself, since Django is slower."""
     restarts: dict[Place, int] = defaultdict(int)
     for key, nodes in NodeBucket.objects.filter(buckets).values_list("target_id", Cast("nodes", TextField())):
         for node, slots in orjson.loads(nodes).items():
@@ -110,7 +110,7 @@ def _count_restarts(buckets: Q) -> dict[Place, int]:
 def _drop_outdated(
     figures: dict[Place, Figures], sampled_at: dict[Place, float], chosen: Q, now: float
 ) -> None:
-    """Removes the lag of leaders and failing nodes, and the usage of ended processes. A hanging one keeps it."""
+    """Removes the lag of leaders and failing nodes, and the CPU and memory of ended, but not hanging, processes."""
     nodes = Node.objects.filter(chosen, Q(up=False) | Q(leads=True))
     states = list(nodes.values_list("target_id", "name", "up", "target__look_every"))
     services = 0 if all(is_up for _, _, is_up, _ in states) else Target._base_manager.count()

@@ -111,7 +111,7 @@ class Details(Summary):
 
     @property
     def is_old(self) -> bool:
-        """Whether its notifications may have been deleted."""
+        """Returns whether the incident is so old that its notifications may have been deleted."""
         return timezone.now() - self.end > KEPT
 
     @property
@@ -121,7 +121,7 @@ class Details(Summary):
 
     @property
     def basis(self) -> str:
-        """Returns a phrase that names the checks on which the statement about users rests."""
+        """Returns a phrase that says which checks show the incident's impact on users."""
         rows = [row for row in self.audience if row["service"] in self.services]
         if failed := [row for row in rows if row["failed"]]:
             return f"checks of {self._names(failed)} failed"

@@ -156,7 +156,7 @@ class Summary:
 
     @property
     def audience(self) -> list[Json]:
-        """Returns the rows of `Incident.noticed` that stand for users: entries, and those with journeys."""
+        """Returns the rows of `Incident.noticed` whose checks stand for users: entry services, and those with journeys."""
         return [row for row in self.incident.noticed or () if row["is_entry"] or row["has_journeys"]]
 
     @property

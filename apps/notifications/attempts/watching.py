@@ -13,7 +13,7 @@ _attempt: ContextVar[Attempt | None] = ContextVar("attempt", default=None)
 
 @contextmanager
 def track_delivery(service: Any, name: str, attempt: Attempt) -> Iterator[None]:
-    """Has the service skip the channels and numbers that it reached before. `name` tells it from other services."""
+    """Makes an Apprise service skip the receivers that earlier attempts reached, and note new ones under `name`."""
     _watch_requests()
     service.is_delivered = lambda key, per_message=False: attempt.has_reached(f"{name} {key!r}")
     service.mark_delivered = lambda key, per_message=False: attempt.note_reached(f"{name} {key!r}")

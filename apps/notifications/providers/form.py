@@ -93,7 +93,7 @@ class AddressForm(forms.Form):
         return any(self[name].data for name in ("name", *MISSING))
 
     def send_test(self) -> dict[str, object]:
-        """Sends to the address as typed, and returns the context of `_test_result.html`."""
+        """Sends a test message to the entered address, and returns the context of `_test_result.html`."""
         errors = [said[0] for name, said in self.errors.items() if name in AddressForm.base_fields]
         sent, answer = (False, errors[0]) if errors else services.try_url(self.cleaned_data["url"])
         return {"sent": sent, "answer": answer}

@@ -72,7 +72,7 @@ def cluster_rows(
 
 
 def _measured_until(result: Result, intervals: Sequence[Interval]) -> float:
-    """Returns when the analysis began. Nothing counts after that, since cleaning up may change the leader."""
+    """Returns when the run's measurements end: at the start of its analysis, as cleaning up may change the leader."""
     last = max([intervals[-1]["t"] + intervals[-1]["width"], *(fault.injected_at for fault in result.faults)])
     return next((phase.start for phase in result.phases if phase.name == "judging"), last)
 

@@ -39,7 +39,7 @@ def _data_note(replica: Replica) -> str:
 
 
 def _election_note(result: Result, node: str, roles: Sequence[Period]) -> str:
-    """Says how long after the injection the node was elected. A leader that only comes back was not."""
+    """Returns a note such as `elected after 4 s`, or "". A leader that only comes back was not elected."""
     successors = {change.to for change in result.leader_changes}
     elections = [role.start for role in roles[1:] if role.state == "leader" and node in successors]
     if len(elections) != 1:

@@ -257,7 +257,7 @@ def _row_note(row: Row, result: Result) -> str:
 
 
 def _note_on_work(result: Result) -> str:
-    """Returns what became of accepted work, unless it was all right, or failed requests matter more."""
+    """Returns a note on lost, missing or late writes, or "" if there are none or failed requests matter more."""
     writes, late = journey_words.worst(result.journeys), journey_words.latest(result.journeys)
     if result.user_recovery.work != LATE and (result.user_recovery.broken or result.impact != "unaffected"):
         return ""
@@ -284,7 +284,7 @@ def _latency(intervals: Sequence[Interval], users: Sequence[str]) -> tuple[Point
 
 
 def _are_clients(result: Result) -> bool:
-    """Whether the clients of a workload stand for the users."""
+    """Returns whether the clients of a workload stand for the users."""
     return bool(result.users and result.users.source == "workload")
 
 

@@ -15,7 +15,7 @@ def is_table(kind: str, data: Json) -> bool:
 
 
 def rows_without(rows: Iterable[Json], hidden: Collection[str]) -> list[Json]:
-    """Leaves out the calls from or to a `hidden` service, and the answers that users got."""
+    """Returns the calls that involve no `hidden` service, without the responses that users got."""
     return [
         row | {"results": [result | {"request": None} for result in row["results"]]}
         for row in rows
@@ -27,7 +27,6 @@ in_text = without_call_names
 
 
 def remove_from_headlines(value: Any, key: str = "") -> Any:
-    """Returns the JSON value without the names of calls in its headlines and details."""
     if isinstance(value, dict):
         return {name: remove_from_headlines(item, name) for name, item in value.items()}
     if isinstance(value, list):

@@ -82,7 +82,7 @@ def why_missing(row: Json) -> str:
 
 
 def _why_of_old_row(row: Json) -> str:
-    """Extracts the reason from a row of release 0.3.0 or earlier, which has only a sentence with the node."""
+    """Returns why data is missing, from the sentence in a row of release 0.3.0 or earlier."""
     return str(row["missing"]).removeprefix(f"No stack of {row['node']}: ")
 
 

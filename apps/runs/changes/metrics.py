@@ -98,10 +98,11 @@ class Measured(NamedTuple):
         return sum(effect.get(key) or 0 for effect in read for key in WRONG) if read else None
 
     def values(self) -> dict[str, float]:
-        """Returns what was measured, by the keys of FIGURES. A run that ended early has no times.
+        """Returns the run's comparable figures, by the keys of FIGURES. A run that ended early has no times.
 
-        A failover has only its recovery: its other figures follow from that, or from which request met the outage.
-        So has a run in doubt, since the result does not say how far an overload has distorted the others.
+        A failover has only its recovery figures: the others follow from those, or from which request met the outage. A
+        run on an overloaded host has only its recovery time, since the result does not say how far the others are
+        distorted.
         """
         found: dict[str, float | None] = {"verdict": self.verdict == "violated"}
         if self.ending == "finished" or self.lost:
@@ -200,7 +201,7 @@ FIGURES = {
 
 
 def samples(run: int, measured: Measured, usually_kept_down: float | None) -> dict[str, Sample]:
-    """Returns each figure of the run with its error, by the keys of FIGURES.
+    """Returns each figure of the run with its margin of error, by the keys of FIGURES.
 
     A fault that lasts longer or shorter than usual adds to that error.
     """

@@ -31,7 +31,7 @@ def have_same_test(base: Run, other: Run) -> bool:
 
 
 def compare_pair(base: Run, other: Run) -> Decision | None:
-    """Says whether `other` is worse or better than `base`. Returns None if they share no history."""
+    """Returns whether `other` is worse or better than `base`, in words, or None if they did not run the same test."""
     for run in (base, other):
         if run.verdict not in (Verdict.HELD, Verdict.VIOLATED):
             why = "is inconclusive" if run.result and run.result.get("started", True) else "did not start"

@@ -79,7 +79,7 @@ def changes_between(start: datetime, end: datetime) -> Changes:
 
 
 def main_change(run: Run) -> Change | None:
-    """Returns the main change that this run shows, also one that an earlier run brought."""
+    """Returns the most important change that this run shows, even if an earlier run showed it first."""
     return _most_important(_shown_by(run))
 
 
@@ -88,7 +88,7 @@ def _shown_by(run: Run) -> list[Change]:
 
 
 def change_brought_by(run: Run) -> Change | None:
-    """Returns the change that this run brought. Figures that changed in the same run are one change."""
+    """Returns the main change that became certain with this run, or None. Figures that changed together are one change."""
     together: dict[tuple[datetime, bool], Change] = {}
     for change in sorted(_shown_by(run), key=_rank):
         together.setdefault((change.at, change.worse), change)

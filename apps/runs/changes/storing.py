@@ -55,7 +55,7 @@ class Row(NamedTuple):
 
 
 def reset_comparisons(runs: Sequence[int]) -> None:
-    """Has these runs and the later ones of their experiments compared again."""
+    """Clears the comparisons of these runs and of their experiments' later runs, so that they are made again."""
     experiments = Figures.objects.filter(run__in=runs).values("experiment")
     later = Figures.objects.filter(experiment__in=experiments, run__gte=min(runs, default=0))
     later.filter(comparison__isnull=False).update(comparison=None)
@@ -127,9 +127,9 @@ def _comparisons(rows: Sequence[Row], documents: dict[int, Json]) -> Iterator[tu
 
 
 def shift_in_recovery_times(times: Sequence[float]) -> Shift | None:
-    """Returns the change that the last of these recovery times makes certain, for runs that have no figures.
+    """Returns the change that the last of these recovery times makes certain, or None.
 
-    Their errors are unknown, so they are judged as cautiously as failovers.
+    Their margins of error are unknown, so they are judged as cautiously as failovers.
     """
     series = [Sample(i, value, is_failover=True) for i, value in enumerate(times[-WINDOW - 1 :])]
     before = shift = None
@@ -141,7 +141,7 @@ def shift_in_recovery_times(times: Sequence[float]) -> Shift | None:
 def _describe_shift(
     figure: str, shift: Shift, series: Sequence[Sample], rows: dict[int, Row]
 ) -> LastingChange:
-    """Adds what else changed with a shift that the last run of the series has made certain."""
+    """Returns a figure's confirmed shift, with the version and the settings that changed at the same time."""
     earlier = [sample for sample in series if sample.run < shift.run]
     later = [sample for sample in series if sample.run >= shift.run]
     previous, first = rows[earlier[-1].run], rows[shift.run]

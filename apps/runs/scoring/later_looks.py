@@ -26,7 +26,7 @@ log = logging.getLogger(__name__)
 
 
 def first_look_at(run: Run) -> datetime | None:
-    """Returns when to look again for a run that ends now, or None if it lacks no test IDs."""
+    """Returns when to search again for the missing writes of a run that ends now, or None if none is missing."""
     return timezone.now() + MIN_PAUSE if later_look.is_pending(run.directory) else None
 
 
@@ -41,7 +41,7 @@ def send_due() -> None:
 
 
 def look_before(beginning: Run) -> None:
-    """Looks for the missing test IDs of earlier runs on these services, before the run `beginning` does.
+    """Searches for the missing writes of earlier runs on the same services, before the run `beginning` starts.
 
     Runs may follow each other without a gap.
     """
@@ -60,7 +60,7 @@ def _due_runs() -> list[Run]:
 
 
 def _schedule_next_look(run: Run) -> timedelta | None:
-    """Returns the pause until the next look, or None if another process has taken the due one."""
+    """Claims the run's due search for missing writes, and returns the pause until the next. None if another process has."""
     now = timezone.now()
     pause = min(max((now - (run.finished_at or now)) / 2, MIN_PAUSE), MAX_PAUSE)
     with everything():

@@ -59,7 +59,7 @@ def _verdict_to_bool(verdict: Verdict) -> bool | None:
 
 
 def _judgements(result: Result, service: str | None) -> list[Judgement]:
-    """Returns the service's counted judgements. Each one's name begins with its journey or watched service."""
+    """Returns the run's counted judgements about one service ("" for the target), or about all for None."""
     owners = {figures.service: figures.service for figures in result.services}
     owners |= {journey.name: journey.service for journey in result.journeys}
     subjects = sorted(owners, key=len, reverse=True)

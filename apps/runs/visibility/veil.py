@@ -114,7 +114,7 @@ class Veil:
         return self._cut_before_quote(shown) if shown.startswith(ERRORS) else shown
 
     def headline(self, text: str) -> str:
-        """Redacts a headline. Any hidden service also hides a call's name, as it does not say who made it."""
+        """Redacts a headline. If any service is hidden, call names go too, since they don't say whose they are."""
         text = self.alerts.headline(text)
         return self.text(call_names.in_text(text)) if self._is_restricted else text
 
@@ -184,13 +184,13 @@ class Veil:
                 rejection["error"] = quoted_bodies.status_only(rejection["error"])
 
     def _shows_row(self, collector: str, row: object) -> bool:
-        """Returns whether the reader sees a collector's row. A hidden service's resources are only its team's."""
+        """Returns whether the reader may see a collector's row. The resource usage of a hidden service is withheld."""
         if not isinstance(row, dict) or "service" not in row:
             return False
         return collector != "resources" or row["service"] not in self.names
 
     def _redact_measurement(self, row: Json) -> Json:
-        """Keeps only the numbers in the row of a hidden service, since a collector may record any text."""
+        """Returns a collector's row with neutral names. A hidden service's keeps only numbers, as any text may occur."""
         if hidden := self.names.get(row["service"]):
             return {**numbers_of(row), "service": hidden, "node": ""}
         return {key: self._redact_all_texts(value) for key, value in row.items()}

@@ -36,7 +36,7 @@ class Attempt:
     warnings: list[str] = field(default_factory=list)
 
     def reach(self, target: Target, choices: Collection[str]) -> None:
-        """Finds and saves drivers for the nodes in `choices`, as the page has shown them. Raises Refused."""
+        """Finds and saves drivers for the remote nodes that `choices` names with their hosts. Raises Refused."""
         if self.user is not None and not self.by.has_perm(rights.PERMISSION):
             raise Refused("SSH needs the right to use chaosboard's host.", "Ask an administrator.")
         if not USER_NAME.fullmatch(self.user or ""):

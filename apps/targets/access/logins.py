@@ -31,12 +31,12 @@ class Login(NamedTuple):
 
 
 def start_logins(service: Target) -> dict[str, Login]:
-    """Starts a login to each remote node, and returns them by name. A page and its plan share them."""
+    """Starts a login to each remote node in the background, and returns them by node. A page and its plan share them."""
     return {node.name: _start_login(node) for node in service.nodes if node.control in REMOTE_DRIVERS}
 
 
 def why_unreachable(service: Target, needs: Needs, *, waits: bool) -> str:
-    """Returns why a host that a fault with these needs must reach is out of reach, or ""."""
+    """Returns why a remote host can't be reached that a fault with these `needs` must use, or ""."""
     patience = None if waits else PATIENCE
     for name, login in start_logins(service).items():
         if not _needs_remote_driver(login.node, needs):

@@ -54,7 +54,7 @@ class Group(NamedTuple):
 
 
 def remote_services(target: Target) -> dict[Target, EngineTarget]:
-    """Returns the services that one answer covers. Those of other environments can't be assessed with this one."""
+    """Returns those of the service, its dependencies and its workers in its environment that have nodes on other hosts."""
     in_environment = Target.objects.filter(environment=target.environment_id)
     if not in_environment.filter(nodes__control__in=("", *logins.REMOTE_DRIVERS)).exists():
         return {}

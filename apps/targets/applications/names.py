@@ -57,7 +57,6 @@ def visible_applications() -> list[Application]:
 
 
 def applications_with(service: int) -> list[Application]:
-    """Returns the visible applications that have the service with this key."""
     return [one for one in visible_applications() if service in one.labels]
 
 

@@ -29,7 +29,7 @@ class ServiceMap:
         return max(reversed(outward), key=lambda k: (self._kinds[k] == "http", not self._callers[k]))
 
     def applications(self) -> dict[int, set[int]]:
-        """Returns the services of each application by its entry. A shared store is in several, and no service in none."""
+        """Returns the services of each application by its entry. Each is in at least one, a shared store in several."""
         found: dict[int, set[int]] = {}
         placed: set[int] = set()
         for key in sorted(self._kinds, key=self._precedence):
@@ -49,7 +49,7 @@ class ServiceMap:
         return found
 
     def members(self, entry: int) -> set[int]:
-        """Returns the services of an application. A service inside one counts with all that it depends on."""
+        """Returns the keys of an application's services. For an inner service, these are it and its dependencies."""
         return self._applications.get(entry) or self._with_dependencies(entry)
 
     @cached_property

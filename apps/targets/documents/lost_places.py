@@ -42,7 +42,7 @@ def find_lost_services(document: Json, environment: str) -> Json:
 
 
 def candidates(target: Target, places: Iterable[Place]) -> list[EngineTarget]:
-    """Returns the services that a loss may hit, for the reader. Hidden ones count only where they have a node."""
+    """Returns the services that losing these zones or hosts may hit. A hidden one counts only if it has a node there."""
     lost, names = list(places), _neutral_names()
     found = []
     for key, service in _services_around(target.pk, target.environment.name).items():
@@ -54,7 +54,7 @@ def candidates(target: Target, places: Iterable[Place]) -> list[EngineTarget]:
 
 
 def why_shared(target: Target, place: Place) -> str:
-    """Returns why the place can't be lost as a whole, or "". No run hits a service of another environment."""
+    """Returns why the zone or host can't be taken down, if a service of another environment has a node there, or ""."""
     with everything():
         members = Target.objects.filter(pk__in=in_applications_of([target.pk], needed_by()))
         shared = [row.to_engine() for row in members.exclude(environment=target.environment)]

@@ -28,7 +28,7 @@ def keep_rows(target: Target, described: EngineTarget, former_names: Mapping[str
 def _match_nodes_to_rows(
     rows: list[Node], nodes: Sequence[EngineNode], former_names: Mapping[str, str]
 ) -> dict[str, Node]:
-    """Returns each node's stored row by name. It tries the surest sign first, which must fit a single row."""
+    """Returns each node's stored row by name. It matches by address and name, surest first, and only if one row fits."""
     signs: list[Callable[[Node, EngineNode], bool]] = [
         lambda row, node: (row.name, row.address) == (node.name, node.address),
         lambda row, node: bool(node.address) and row.address == node.address,

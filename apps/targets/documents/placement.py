@@ -16,14 +16,14 @@ def find_nodes(service: EngineTarget) -> EngineTarget:
 
 
 def set_place(row: Node, zone: str, host: str) -> None:
-    """Sets the node's zone and host, without saving. Without a zone, it gets the one that was read."""
+    """Sets the node's zone and host, without saving. An empty `zone` means the one that the node reports."""
     if (row.zone, row.host) != (place := (zone or row.read_zone, host)):
         row.zone, row.host = place
         row.placed_at = timezone.now()
 
 
 def follow_reading(row: Node, zone: str, host: str) -> None:
-    """Takes the zone that was just read, unless a user has corrected it. A node that tells none keeps its zone."""
+    """Sets the zone and host that the node has reported. A corrected zone stays, and an empty one changes nothing."""
     correction = row.zone if row.is_zone_corrected else ""
     row.read_zone = zone or row.read_zone
     set_place(row, correction, host)

@@ -139,5 +139,4 @@ def _is_current(row: Node, found: EngineNode) -> bool:
 
 
 def _forget_prefetched(target: Target) -> None:
-    """Clears the prefetched nodes and dependencies, so that they are read again."""
     vars(target)["_prefetched_objects_cache"] = {}

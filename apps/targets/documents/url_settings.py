@@ -11,7 +11,7 @@ LOGIN = ("user", "password", "token")
 
 
 def changed_connection(untouched: Json, typed: Json, nodes: object) -> Json:
-    """Returns the connection for a document. A URL replaces what is `untouched`, and a new login gets checked."""
+    """Returns the connection to save: `typed` values and node URLs replace `untouched` ones. A login ends `port_only`."""
     of_urls = _settings_of_urls(nodes, typed)
     replaced = set(of_urls)
     if any((of_urls | typed).get(key) for key in LOGIN):

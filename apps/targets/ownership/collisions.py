@@ -22,7 +22,7 @@ class Collision(NamedTuple):
 
 
 def is_trespass(row: Target, footprint: Footprint, rival: Claim) -> bool:
-    """Whether a node of `row` with this footprint is one of the rival's, and `row` did not have it first.
+    """Returns whether a node of `row` with this footprint also belongs to the rival, and `row` did not have it first.
 
     Only an address that `row` had before the rival was added proves that. A pid file, a command line or a DNS name
     may have led elsewhere then.

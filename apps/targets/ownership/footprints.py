@@ -99,6 +99,6 @@ def _footprint_from_driver(node: Node) -> Footprint:
 
 
 def _may_ask(node: Node) -> bool:
-    """Whether the settings allow the login or kubeconfig by which its driver reaches out. Raises BadInput."""
+    """Returns whether the settings allow the login or kubeconfig that the node's driver uses. Raises BadInput."""
     driver = drivers.control(node)
     return not (driver and driver.anywhere and rights.problems(driver.privileges("driver"), ""))

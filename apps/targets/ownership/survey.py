@@ -30,7 +30,6 @@ class Claim(NamedTuple):
 
 
 def services_of_all_teams() -> list[Target]:
-    """Returns the services of all teams, with all that a survey reads of them."""
     with everything():
         return list(complete().select_related("team"))
 
@@ -43,7 +42,7 @@ class Survey:
         self._late: dict[int, Claim] = {}
 
     def claims(self, rows: Sequence[Target]) -> list[Claim]:
-        """Returns what each service resolves to. Call it within a snapshot of the host, which its threads share."""
+        """Returns the sockets, processes and containers of each service. Call it in a snapshot of the host."""
         with everything():
             services = {row: row.to_engine() for row in rows}
         processes.holders()  # else each thread would read all processes

@@ -41,7 +41,7 @@ class End:
 
     @property
     def is_found(self) -> bool:
-        """Whether discovery knows its process or container."""
+        """Returns whether discovery has found this end's process or container."""
         return bool(self.about)
 
 
@@ -93,7 +93,7 @@ def store(target: Target, learnt: call_learning.Learnt) -> None:
         return {"key": keys[name]} if name in keys else {"document": _document_for_address(name)}
 
     def exists(name: str) -> bool:
-        """A service may have been deleted or renamed while its calls were watched."""
+        """Returns whether the name still means a service or an address, after any deletion or rename."""
         try:
             return name in found or name in keys or bool(split_address(name))
         except ValueError:
@@ -121,7 +121,7 @@ def store(target: Target, learnt: call_learning.Learnt) -> None:
 
 
 def forget_unlisted(target: Target) -> None:
-    """Forgets the seen calls that are not on the map. The others still tell which use a Unix socket."""
+    """Forgets the seen calls that are not on the map. Those on it stay, as they tell which use a Unix socket."""
     listed = {(call.caller.id, call.called.id) for call in calls(target) if call.is_listed}
     owners = discovery.service_ids_by_identity()
     kept = [call for call in _recent_calls(target.seen_calls) if _end_ids(call, owners) in listed]
@@ -151,7 +151,7 @@ def _end_ids(call: Json, owners: dict[str, int]) -> tuple[str, str]:
 
 
 def _end_id(end: Json, owners: dict[str, int]) -> str:
-    """Returns the key of the service, also if it was added meanwhile, or else that of its first node."""
+    """Returns the key of the end's service, even if that was added meanwhile, or else its first node's identity."""
     if "key" in end:
         return str(end["key"])
     service = EngineTarget.from_dict({name: end["document"][name] for name in ("name", "kind", "nodes")})

@@ -183,7 +183,7 @@ def _follow_to_end(assessment: Assessment, by: str, news: "_ProgressFeed") -> No
 
 
 def _follow(assessment: Assessment, news: "_ProgressFeed") -> str:
-    """Prints the progress until the assessment ends, or returns why it is to be stopped."""
+    """Prints the progress until the assessment ends. Returns "", or a reason to stop it if no worker runs."""
     served_at = monotonic()
     while True:
         news.pass_on()

@@ -73,7 +73,7 @@ def main(argv: Sequence[str]) -> int:
 
 
 def _empty_files(arguments: Namespace) -> None:
-    """Leaves no earlier result for a pipeline to read. Raises BadInput for a file that can't be written."""
+    """Empties the result files, so that a pipeline reads no earlier result. Raises BadInput if it can't."""
     for name in FILES:
         if path := getattr(arguments, name):
             try:
@@ -110,7 +110,7 @@ class _Job:
             raise BadInput([Problem("--wait", str(error))]) from None
 
     def cancel(self, number: int, _frame: object) -> None:
-        """Handles a signal: notes the cancellation, but lets the request end that may name the assessment."""
+        """Notes a signal as a cancellation. The current request goes on, since it may return the assessment to stop."""
         self._is_canceled = True
         signal.signal(number, signal.SIG_DFL)
 
@@ -194,7 +194,7 @@ class _Job:
         self._retry(stop_if_active)
 
     def _retry(self, ask: Callable[[], T]) -> T:
-        """Repeats a request during an outage, in which a proxy may give any answer but one of the API's."""
+        """Returns `ask()`, and retries for up to `MAX_OUTAGE` seconds on any error that is not the API's own."""
         deadline = monotonic() + MAX_OUTAGE
         while True:
             try:

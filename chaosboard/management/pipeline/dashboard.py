@@ -18,7 +18,7 @@ class Dashboard(Protocol):
     def read_application(self, application: int) -> Json: ...
 
     def start_tests(self, application: int, version: str, confirmation: str) -> int:
-        """Returns the key of the assessment, which may wait for an approval."""
+        """Starts the application's tests, and returns the key of their assessment, which may await an approval."""
 
     def read_progress(self, assessment: int) -> Json: ...
 

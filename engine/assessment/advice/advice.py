@@ -78,7 +78,7 @@ class Advice:
         return replace(self, words=f"{self.words} {sentence}")
 
     def applied_to(self, workload: Json) -> Json:
-        """Returns the parameters of a workload with the advised options."""
+        """Returns a copy of a workload's parameters, with the advised options set."""
         workload = dict(workload)
         for change in self.changes:
             group, _, name = change.option.rpartition(".")

@@ -11,7 +11,7 @@ LATE = 1.0  # seconds after the rollback
 
 
 def advise_on_skipped_nodes(result: Result) -> Advice | None:
-    """Advises a balancer that has logged that it has no node left, unless a fault kept the nodes down."""
+    """Returns the fix for a balancer that logged having no node left while a node was up, or None."""
     if not (users := result.users) or not users.errors:
         return None
     for fault in result.faults:

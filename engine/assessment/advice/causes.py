@@ -45,9 +45,7 @@ UNEXPLAINED = Advice(
 
 
 def has_failed_over(result: Result) -> bool:
-    """Returns whether another node took over, even if the former leader took its role back before most nodes had
-    followed.
-    """
+    """Returns whether another node took over as the leader, even if only briefly and without a majority."""
     took_writes = result.cluster and any(takeover.took_writes for takeover in result.cluster.takeovers)
     has_changed = any(change.to not in (None, change.from_) for change in result.leader_changes)
     return bool(took_writes or result.outage_parts) or has_changed
@@ -110,7 +108,7 @@ def advise_on_loss(store: Store, *, alone: bool) -> Advice:
 
 
 def advise_on_deleted_data(result: Result) -> Advice | None:
-    """Returns advice if the whole stream or table is gone. A power failure can take a new one that is not on disk yet."""
+    """Returns advice if the whole stream or table is gone, unless a power failure explains that."""
     gone = result.operations.gone if result.operations else ""
     if not gone or power_result.had_power_failure(result):
         return None
@@ -118,7 +116,10 @@ def advise_on_deleted_data(result: Result) -> Advice | None:
 
 
 def advise_on_remaining_loss(store: Store, *, alone: bool) -> Advice:
-    """Advises on a loss that `store.tried` did not prevent. Replication can't help if all its copies have crashed."""
+    """Advises on a loss that the settings in `store.tried` did not prevent.
+
+    Replication can't help if all copies have crashed, so durability is advised then.
+    """
     advice = advise_on_loss(store, alone=alone)
     have_several_crashed = any(len(fault.nodes) > 1 for fault in _crash_faults(store.result))
     if not advice.changes and have_several_crashed and (durable := store.advice("crash")).changes:
@@ -143,7 +144,7 @@ def _is_persistent(store: Store) -> bool:
 
 
 def _crash_faults(result: Result) -> list[Fault]:
-    """Returns the faults that ended nodes without warning, unless the lost writes came only after them."""
+    """Returns the faults that crashed the target's nodes, or [] if only later writes were lost."""
     if result.cluster and result.cluster.lost_after_crash:
         return []
     return [fault for fault in result.faults if fault.has(ENDS) and not (fault.service or fault.is_graceful)]
@@ -167,7 +168,7 @@ def cause_of_loss(result: Result, *, alone: bool) -> Literal["crash", "failover"
 
 
 def suffix_of_loss(result: Result, *, alone: bool) -> str:
-    """Returns the end of the key that tells this loss from those with another fix, or "" if its cause is unknown."""
+    """Returns the end of a finding's key that names the cause of a loss, such as `:in-crash`, or ""."""
     cause = cause_of_loss(result, alone=alone)
     if cause == "failover" and any(fault.has(FaultTrait.HANDS_OVER) for fault in result.faults):
         return ":in-switchover"
@@ -183,7 +184,7 @@ def advise_on_anomaly(store: Store, anomalies: Sequence[Finding]) -> Advice:
 
 
 def advise_on_slow_failover(store: Store, faults: Sequence[Fault], outage: float | None) -> Advice:
-    """Blames the clients if they took longer to find the new leader than the nodes took to elect it."""
+    """Advises on a slow failover: check the clients if the election was the short part, else the timeouts."""
     result = store.result
     election = _longest_election(result, faults) if store.name in ("", result.target) else None
     if election is not None and outage and outage > 2 * election + 1:
@@ -194,7 +195,7 @@ def advise_on_slow_failover(store: Store, faults: Sequence[Fault], outage: float
 
 
 def advise_on_detection_time(store: Store, faults: Sequence[Fault], waited: float) -> Advice:
-    """Advises the timeouts that apply to these faults. None does if the leader was asked to hand over."""
+    """Advises on the timeouts that delayed a failover under these faults. A planned switchover has none."""
     if advice := advise_on_slow_shutdown(store, faults):
         return advice
     if faults and all(fault.has(PLANNED) for fault in faults):
@@ -207,7 +208,7 @@ def advise_on_detection_time(store: Store, faults: Sequence[Fault], waited: floa
 
 
 def _is_timeout_bypassed(store: Store, advice: Advice) -> bool:
-    """Returns whether the advised timeout is longer than this failover could take, as if the manager crashed too."""
+    """Returns whether the setting's current timeout exceeds this failover's limit, so it played no part."""
     limit = store.result.cluster.failover_timeout if store.result.cluster else None
     units = {
         setting.name: setting.unit for each in managers.safeguards(store.kind) for setting in each.settings
@@ -230,7 +231,7 @@ def advise_on_slow_shutdown(store: Store, faults: Sequence[Fault]) -> Advice | N
 
 
 def _longest_election(result: Result, faults: Sequence[Fault]) -> float | None:
-    """Returns the seconds from a fault until another node was the leader."""
+    """Returns the longest time in seconds from a fault until another node was the leader, or None."""
     times = []
     for change in result.leader_changes:
         if change.elected_at is None or change.to in (None, change.from_):

@@ -125,9 +125,7 @@ class Store:
 
     @property
     def _is_managed(self) -> bool:
-        """Returns whether a command failed the store over and its nodes are hidden. Its provider then owns their
-        settings.
-        """
+        """Returns whether a provider runs the store: a command failed it over, and no leader change was seen."""
         return not self.result.leader_changes and any(
             f.has(FaultTrait.FAILS_OVER) for f in self.result.faults
         )

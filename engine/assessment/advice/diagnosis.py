@@ -22,7 +22,7 @@ def find_weakness(result: Result) -> Weakness | None:
 
 
 def describe_lag(result: Result, fault: Fault) -> str:
-    """Returns a sentence without a period if consumers stopped under this fault, and else ""."""
+    """Describes the consumers that stopped under this fault, without a final period, or returns ""."""
     sentences = (store.describe_lag(result, fault) for store in stores.load_parts("diagnosis"))
     return next(filter(None, sentences), "")
 
@@ -33,6 +33,6 @@ def clears_consumers(result: Result, fault: Fault) -> bool:
 
 
 def advise_on_dead_consumer(result: Result, fault: Fault) -> str:
-    """Returns the fix of the broker whose work waited after this fault had ended a consumer, or ""."""
+    """Returns a broker's fix for work that waited after this fault ended a consumer, or ""."""
     fixes = (store.advise_on_dead_consumer(result, fault) for store in stores.load_parts("diagnosis"))
     return next(filter(None, fixes), "")

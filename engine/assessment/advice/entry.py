@@ -43,9 +43,7 @@ def has_entry(store: Store) -> bool:
 
 
 def advise_on_slow_routing(store: Store, address: str, seconds: float) -> Advice | None:
-    """Advises on clients that reached the new leader `seconds` late. Returns None if the balancer's checks are as
-    frequent as advised, and explain that delay.
-    """
+    """Advises on clients that reached the new leader `seconds` late, or None if fast checks explain that."""
     if is_behind_haproxy(store):
         current, code = _setting_value(store, entry.CHECKS), f"`default-server {FAST_CHECKS}`"
         if AS_FAST.fullmatch(current):
@@ -70,7 +68,7 @@ def closes_connections(store: Store) -> bool:
 
 
 def advise_on_old_connections(store: Store) -> Advice | None:
-    """Returns advice if a known balancer can close the connections to a former leader, and may not do so yet."""
+    """Advises HAProxy to close its connections to a former leader, unless it is known to do so."""
     if not is_behind_haproxy(store) or closes_connections(store):
         return None
     code = f"`{entry.CLOSING} {CLOSING}`"

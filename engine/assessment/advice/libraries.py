@@ -170,7 +170,7 @@ def _is_named(library: Library, text: str, trace: stack_traces.Trace | None) -> 
 
 
 def _find_variant(library: Library, dependency_kind: str, texts: Sequence[str]) -> Variant | None:
-    """Returns the variant that the first text about the library shows, or else the one that all agree on."""
+    """Returns the library's variant, such as its async form, that the logs or stacks clearly show."""
     variants = [each for each in library.variants if library.with_variant(each).talks_to(dependency_kind)]
     relevant = [text for text in texts if variants and _is_named(library, text, stack_traces.read(text))]
     for group in (relevant[:1], relevant):
@@ -181,7 +181,7 @@ def _find_variant(library: Library, dependency_kind: str, texts: Sequence[str]) 
 
 
 def _called_frames(trace: stack_traces.Trace) -> list[str]:
-    """Returns the frames inside the application's innermost call, innermost first. Its server is further out."""
+    """Returns the library frames below the application's innermost frame, innermost first."""
     inner = takewhile(lambda frame: not frame.is_own, trace.frames)
     return [f"{frame.file} {frame.function}" for frame in inner if not _PASSING.search(frame.file)]
 

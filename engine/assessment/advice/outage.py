@@ -47,7 +47,7 @@ class Delay(NamedTuple):
 
 
 def split_failover_outage(result: Result) -> OutageParts | None:
-    """Returns the parts of the users' outage, or None unless a failover with certain times explains it."""
+    """Returns the parts of the users' outage, or None unless a reliably timed failover explains it."""
     parts = result.outage_parts or max(
         _split_by_entry_checks(result), key=lambda each: each.total, default=None
     )
@@ -97,7 +97,7 @@ def avoidable_delays(store: Store, parts: OutageParts) -> list[Delay]:
 
 
 def main_delay(store: Store, parts: OutageParts) -> Delay:
-    """Returns the longest avoidable part, or else the failover itself."""
+    """Returns the longest avoidable part of the outage, or else the failover itself."""
     itself = f"The failover itself took {text.seconds(parts.failover)}."
     if delays := avoidable_delays(store, parts):
         is_longest = parts.seconds[delays[0].part] >= parts.failover
@@ -184,7 +184,7 @@ def _recorded_texts(result: Result, fault: Fault) -> dict[str, list[str]]:
 
 
 def _add_library_advice(delay: Delay, like: str, store: Store, texts: dict[str, list[str]]) -> Delay:
-    """Adds the setting of the store's client library. `like` is the kind of finding whose fixes apply."""
+    """Adds the client library's fix to the delay's advice. `like` is the kind of finding to look up."""
     for service, own in texts.items():
         if known := libraries.advise_on_library(like, store.kind, own):
             advice = delay.advice.followed_by(known.words)

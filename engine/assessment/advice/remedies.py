@@ -184,7 +184,7 @@ def _advise_on_failover_time(result: Result, kind: str) -> Advice:
 
 
 def _advise_on_user_impact(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
-    """Says how to keep from users the fault that affected them most."""
+    """Yields advice on how to shield users from the fault that affected them most."""
     if not (users := result.users) or not users.faults:
         return
     if users.source in ("target", "workload") and not any(
@@ -268,7 +268,7 @@ def _advise_on_late_work(result: Result, fault: Fault, service: str, kind: str) 
 
 
 def _fix_for_dead_consumer(result: Result, kind: str) -> str:
-    """Returns the broker's fix if its work stopped when a fault ended the target, a worker. Else ""."""
+    """Returns the broker's fix for work that stalled when a fault ended the target worker, or ""."""
     endings = (fault for fault in result.faults if not fault.service and fault.has(FaultTrait.ENDS_NODE))
     fixes = (diagnosis.advise_on_dead_consumer(result, fault) for fault in endings)
     return next(filter(None, fixes), "") if kind == WORKER else ""

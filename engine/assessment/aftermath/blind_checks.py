@@ -14,10 +14,10 @@ PROOF = 8.0  # seconds of an outage that no check has noticed
 
 
 def drop_wait_for_detection(plan: Plan, step: Step, runs: Sequence[tuple[Step, Result]]) -> Step:
-    """Stops the step's faults from waiting for a health check, once the checks have missed an outage. The wait stays
-    where its length may show more.
+    """Stops the step's faults from waiting for a health check, once the checks have missed an outage.
 
-    A fallback needs time to set in. The client of a store may give up, or back off, only after some seconds.
+    The wait stays where a longer fault may show more: a fallback needs time to set in, and the client of a store may give
+    up or back off only after some seconds.
     """
     is_of_calls = step.service != step.dependency
     has_client_state = is_of_calls and paths.service(plan, step.dependency).kind != "http"

@@ -60,7 +60,7 @@ def find_broken_after(plan: Plan, step: Step, result: Result, restarted: set[str
 
 
 def crashed_services(result: Result) -> list[str]:
-    """Returns the services that an exit has left down. That of a child process counts only if their check fails."""
+    """Returns the services that a crash left down. A child process counts only if the health check fails."""
     down = _services_with_failed_check(result)
     gone = (row["service"] for row in final_exits(result) if not row.get("worker") or row["service"] in down)
     return list(dict.fromkeys([*gone, *(each.service for each in result.stopped if each.crashed)]))
@@ -73,8 +73,8 @@ def _services_with_failed_check(result: Result) -> list[str]:
 
 
 def _failing_root_causes(plan: Plan, step: Step, result: Result) -> list[str]:
-    """Returns the services with a failed check, except those whose health page may only point at a service behind them:
-    one that fails too, or the caller that met the fault.
+    """Returns the services with a failed health check, except those that may only reflect a failure behind them: in
+    another failing service, or in the caller that met the fault.
     """
     failing = _services_with_failed_check(result)
     callers = each_call.callers_left_broken(result) if each_call.is_call_step(step) else step.callers

@@ -62,7 +62,7 @@ def _continue_after_break(step: Step, results: Sequence[Result], *, may_restart:
 
 
 def _faults_on_namesakes(broken: Sequence[Break], rows: Sequence[traced_calls.TracedCall]) -> list[str]:
-    """Returns the faults on other calls with the name of one that broke the application. They would break it again."""
+    """Returns the faults to avoid: those on other calls named like a call that broke the application."""
     names = {(row.service, row.dependency, row.call) for row, _ in broken}
     known = {row.entry("") for row, _ in broken}
     namesakes = (row for row in rows if (row.service, row.dependency, row.call) in names)
@@ -72,7 +72,7 @@ def _faults_on_namesakes(broken: Sequence[Break], rows: Sequence[traced_calls.Tr
 def _continue_with_untried_classes(
     step: Step, results: Sequence[Result], *, may_restart: bool
 ) -> Step | None:
-    """Gives one fault to each class of calls that has had none. It avoids what is likely to break the application."""
+    """Returns a step that tries each untested group of similar calls once and avoids harmful faults."""
     latest = results[-1]
     if not any(_was_tried(each) for row in latest.traced_calls for each in row.results):
         return None
@@ -116,7 +116,10 @@ def _was_tried(result: traced_calls.CallResult) -> bool:
 
 
 def put_tried_faults_last(plan: Plan, earlier: Plan, calls: Sequence[traced_calls.TracedCall]) -> Plan:
-    """Puts the faults last that an earlier assessment, or those before it, have tried. `calls` are of its report."""
+    """Returns the plan with the faults that earlier assessments tried moved to the end.
+
+    `calls` come from the report of the `earlier` plan.
+    """
     tried: dict[Call, list[str]] = {}
     for step in filter(is_call_step, earlier.steps):
         tried = {arrow_of(step, fault): [*fault[FAULT].get("last", ())] for fault in step.document["faults"]}
@@ -172,7 +175,7 @@ def _is_decided(row: traced_calls.TracedCall) -> bool:
 
 
 def continued_runs(results: Sequence[Result]) -> Sequence[Result]:
-    """Returns the latest run, after the earlier ones that it continues."""
+    """Returns the latest run and the earlier runs that it continues, oldest first."""
     starts = (
         i for i, result in enumerate(results) if not any(each.continues for each in result.traced_arrows)
     )
@@ -180,7 +183,7 @@ def continued_runs(results: Sequence[Result]) -> Sequence[Result]:
 
 
 def merged_call_table(results: Sequence[Result]) -> list[traced_calls.TracedCall]:
-    """Returns the table of the latest run. If that continued earlier ones, it includes their results."""
+    """Returns the latest run's table of calls, merged with the tables of the runs that it continues."""
     if len(runs := continued_runs(results)) < 2:
         return [row for result in runs for row in result.traced_calls]
     rows: dict[tuple[Call, str], traced_calls.TracedCall] = {}

@@ -26,7 +26,7 @@ class Part(NamedTuple):
     shown: tuple[Shown, ...] = ()
 
     def fault(self, result: Result) -> Fault:
-        """Returns the arrow's fault, or for a finding the one try whose logs were kept apart."""
+        """Returns the fault on this caller's calls. For a finding, it is cut down to the try that showed it."""
         whole = next(fault for fault in result.faults if fault.id == self.arrow.fault)
         if not self.shown:
             return whole

@@ -73,7 +73,7 @@ GAPS = {
 
 
 def build_finding(observation: Observation, part: Part) -> Iterator[tuple[str, Found]]:
-    """Yields the kind and the finding of a part that has one."""
+    """Yields the kind and the finding for this part of the call table, if it shows a problem."""
     for row, cell, problem in part.shown[:1]:
         kind, service = problem.kind, problem.service or row.service
         if (
@@ -179,7 +179,7 @@ def _name_or_count_calls(rows: Sequence[traced_calls.TracedCall]) -> str:
 
 
 def clear_other_crashes(observation: Observation, part: Part, crashes: tuple[str, ...]) -> Cleared:
-    """Clears crashes other than `crashes` for the cells without an exit, and the one with a known traceback."""
+    """Rules out all crashes but `crashes`, for the tries without an exit and the try that showed these."""
     entries = tuple(
         row.entry(each.fault)
         for row in steps.rows_of(part.arrow, observation.result)
@@ -199,9 +199,7 @@ def clear_other_crashes(observation: Observation, part: Part, crashes: tuple[str
 
 
 def list_cleared(observation: Observation, part: Part) -> Iterator[Cleared]:
-    """Yields the kinds of finding that the tried calls rule out. A table with gaps closes only the findings whose own
-    cells it has.
-    """
+    """Yields the kinds of finding that the tried calls rule out. With gaps, that holds only for those calls."""
     arrow, result = part.arrow, observation.result
     rows = [row for row in steps.rows_of(arrow, result) if row.results]
     cells = [(row, each) for row in rows for each in row.results]

@@ -34,7 +34,10 @@ def share_time_limits(step: Step, recovery: float) -> Step:
 
 
 def narrow_step(step: Step, services: Collection[str], entries: Sequence[str] = ()) -> Step | None:
-    """Keeps the calls from or to `services`, or all if there are none. With `entries`, only these are tried."""
+    """Returns the step with only the faults on calls from or to `services` (all if empty), or None.
+
+    With `entries`, only those calls are tried.
+    """
     faults = [
         {**fault, FAULT: {**fault[FAULT], "only": [*entries]}} if entries else fault
         for fault in step.document["faults"]

@@ -18,8 +18,9 @@ def plan_access(service: Target, others: Sequence[Target], *, live: bool) -> Acc
 
 
 def first_node(access: Access) -> str:
-    """Returns the name of the node that test clients try first. It is "" behind a balancer, for a node without a driver,
-    and for nodes whose names can change.
+    """Returns the name of the node that test clients try first, or "" if no fault can name it.
+
+    That is so behind a balancer, for a node without a driver, and for nodes whose names can change.
     """
     service = access.library.service
     node = node_at(service, access.route.addresses[0])

@@ -40,7 +40,7 @@ class Coordinator(NamedTuple):
         )
 
     def notes(self, scenario: Scenario) -> tuple[str, ...]:
-        """Names the members that the faults may kill, since these may serve other clusters too."""
+        """Returns a warning that names the members to be killed, since they may serve other clusters too."""
         if not (self.service and (ways := [way for way in scenario if way.service])):
             return ()
         name, addresses = self.service.name, {node.name: node.address for node in self.service.nodes}

@@ -56,7 +56,7 @@ def privileges_of(line: str) -> list[Privilege]:
 
 
 def can_identify_server(service: Target) -> bool:
-    """Returns whether chaosboard can tell that the server of such a service has changed."""
+    """Returns whether a driver can tell which server answers for this kind of service."""
     return any(
         service.kind in drivers.REGISTRY.get(name).kinds for name in drivers.drivers_offering(Identify)
     )

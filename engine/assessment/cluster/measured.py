@@ -137,8 +137,9 @@ def nodes_back_after(result: Result) -> float | None:
 
 
 def compares_clients(question: str) -> bool:
-    """Returns whether the pauses of kept and new connections are comparable under this question: they have the same
-    cause, and there is a leader to find.
+    """Returns whether the write pauses of kept and of new connections are comparable under this question.
+
+    They are if they have the same cause, and there is a leader to find.
     """
     traits = questions.get_question(question).traits
     is_hidden = traits == questions.Trait.HITS_COORDINATOR

@@ -22,8 +22,9 @@ class NetworkQuestion(ClusterQuestion):
     traits: ClassVar[Trait] = Trait.SPARES_LEADER
 
     def own_test(self, store: Store) -> Json:
-        """Extends the wait for stability, since a node that is back may still depose the leader. The longer it was away,
-        the later it connects again.
+        """Returns recovery settings with a longer wait, since a returning node may still depose the leader.
+
+        The longer the node was away, the later it connects again.
         """
         stable = f"{_aftermath_seconds(store)}s"
         return {"recovery": {"timeout": f"{store.recovery_timeout}s", "stable": stable, "after_each": True}}

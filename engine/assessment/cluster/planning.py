@@ -119,8 +119,9 @@ def _ordered_questions(store: Store) -> list[tuple[str, ClusterQuestion]]:
 
 
 def replaces_other_steps(planned: StorePlan | None, only: Iterable[str]) -> bool:
-    """Returns whether the store's steps replace those with health checks, which would add nothing under the same faults.
-    `only` can still ask for those, as for an older finding.
+    """Returns whether the store's workload steps replace the steps that have only health checks.
+
+    Those would add nothing, but `only` can still ask for them, as for an older finding.
     """
     if not (planned and planned.steps):
         return False

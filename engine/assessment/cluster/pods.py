@@ -29,7 +29,7 @@ def are_pods(service: Target) -> bool:
 
 
 def read_pods(service: Target) -> Pods:
-    """Asks the cluster about the first pod that exists."""
+    """Asks Kubernetes whether the first existing pod has a stop hook and a controller that replaces it."""
     for node in service.nodes:
         with suppress(EngineError):
             if (driver := control(node)) and isinstance(driver, Delete):
@@ -44,12 +44,12 @@ def runs_hook(plan: Plan, question: str) -> bool:
 
 
 def add_hook_to_fix(finding: Finding, plan: Plan) -> Finding:
-    """Points the fix to the hook, if that ran in the failure that the finding quotes."""
+    """Adds advice on the pod's `preStop` hook to the fix, if the finding's failure ran that hook."""
     return replace(finding, fix=f"{HOOK} {finding.fix}") if runs_hook(plan, finding.question) else finding
 
 
 def refuse_without_access(service: Target, traits: Trait) -> None:
-    """Raises Refused for a failure that needs a way into the pods, so that no deletion stands in for it."""
+    """Raises Refused if the failure needs access inside the pods and the driver could only delete them."""
     for node in service.nodes:
         driver = control(node)
         if driver and driver.stops_instead("KILL") and (failure := _failure_inside(node, traits)):

@@ -49,7 +49,7 @@ class Store(NamedTuple):
 
     @property
     def leader(self) -> str:
-        """Selects the node that takes the writes. Without a leader, that is the one which clients try first."""
+        """Returns the selector for the node that takes writes: the leader, or the node that clients try first."""
         return "leader" if self.has_leader else self.first_node or "one"
 
     @property
@@ -105,7 +105,7 @@ class ClusterQuestion(Question):
         return []
 
     def plan_failover(self, store: Store) -> Asking:
-        """Returns the one fault by which the page Add test asks this question about a leader."""
+        """Returns the single fault that the Add test page uses to ask this question about a leader."""
         (fault,), *_ = self.faults(store)
         return fault
 
@@ -128,5 +128,5 @@ def all_cluster_questions() -> dict[str, ClusterQuestion]:
 
 
 def ways_to_kill(*nodes: str) -> list[Json]:
-    """Returns the parameters of a kill: first with the nodes kept down, which not every driver can do."""
+    """Returns two sets of kill parameters. The first keeps the nodes down, which not every driver can do."""
     return [{"nodes": list(nodes), "keep_down": True}, {"nodes": list(nodes)}]

@@ -47,7 +47,7 @@ def apply_safer_options(plan: Plan, step: Step, runs: Runs) -> Step:
 
 
 def advice_for(plan: Plan, step: Step, runs: Runs) -> _advice.Advice | None:
-    """Returns the advice for the first loss of the step, if a client can follow all of it."""
+    """Returns the advice on the step's first lost writes, if client options alone can apply it, or None."""
     if not (step.writes_data and (result := _first_loss(step, runs))) or (
         result.operations and result.operations.gone
     ):
@@ -70,7 +70,7 @@ def _first_loss(step: Step, runs: Runs) -> Result | None:
 
 
 def add_repeats_to_fix(finding: Finding, plan: Plan, runs: Runs, store: StoreReport) -> Finding:
-    """Makes the fix of a loss agree with the repeats in the table. An option that never helped is not advised."""
+    """Adds to the fix for lost writes what the repeats with safer options showed. Drops useless options."""
     if not finding.is_about(About.LOSSES):
         return finding
     pairs = pairwise(store.rows)

@@ -41,7 +41,7 @@ def is_unlikely(step: Step) -> bool:
 def inapplicable_gaps(
     entry: Target, only: Sequence[str], steps: Sequence[Step], gaps: Sequence[NotTested]
 ) -> Iterator[NotTested]:
-    """Yields a gap for each question in `only` that has neither a step nor a gap."""
+    """Yields a "not tested" entry for each question in `only` that the plan does not mention at all."""
     known = {name for step in steps for name in (step.service, step.dependency, *step.asked)}
     known |= {name for gap in gaps for name in (gap.service, gap.dependency, gap.question)}
     known |= set(map(registered_name, known))

@@ -52,7 +52,7 @@ def build_store_report(
 
 
 def with_unselected(store: StoreReport, plan: Plan) -> StoreReport:
-    """Adds the questions that the full plan has, and the table lacks."""
+    """Returns the report with `not_selected` set to the full plan's questions that have no row."""
     if not plan.full:
         return store
     possible = {name for step in plan.full.steps for name in step.asked}
@@ -98,9 +98,7 @@ def _build_step_rows(
 
 
 def _build_repeat_row(plan: Plan, record: Record, step: Step, row: FailureRow) -> FailureRow:
-    """Returns the row of a repeat with safer options. Its state is about the loss alone, and it neither opens nor closes
-    a finding.
-    """
+    """Returns the row of a repeat with safer client options. It neither opens nor closes a finding."""
     repeat = plan.step(step.key + SAFER_CLIENT)
     if not (result := safer_client.repeat_result(step, record.runs)):
         return row

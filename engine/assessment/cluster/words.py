@@ -57,9 +57,7 @@ NOT_RUN = Cell("Not run", tone="unknown")  # the result of a planned row once th
 
 
 def store_headline(report: Report) -> str:
-    """Returns a headline such as `orders survives the loss of a node, but loses writes when the leader is cut off`, or ""
-    without a result.
-    """
+    """Returns a headline such as `orders lost no writes`, or "" if the store's table does not give one."""
     rows = [row for row in report.store.rows if not row.option] if report.store else []
     tested = [row for row in rows if row.is_tested]
     shown = {key for row in tested for key in row.findings}

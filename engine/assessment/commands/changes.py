@@ -31,7 +31,7 @@ MIN_TRY = 0.3  # seconds for one fault on a single call
 
 
 def known_from(baseline: Report) -> Known:
-    """Returns the arrows, calls and questions that a baseline has tested. Raises BadInput if it doesn't say."""
+    """Returns the dependencies, calls and questions that a baseline tested. Raises BadInput without any."""
     arrows = {(cell.service, cell.dependency) for cell in baseline.matrix if cell.answers}
     if not arrows:
         why = "The baseline has no results for single calls in `matrix`. Use the whole --json file of a full assessment."
@@ -129,7 +129,7 @@ def _is_on_calls(name: str) -> bool:
 
 
 def _pick_within_budget(steps: Sequence[Step], known: Known, budget: float) -> set[tuple[str, str]]:
-    """Returns the unchanged questions to ask, each after the key of its step, or of its arrow for single calls.
+    """Returns the unchanged questions that fit the budget, as (key of the step or arrow, question).
 
     The budget counts planned seconds. If it counted real ones, a busy host would test less and pass more often.
     """

@@ -64,7 +64,7 @@ def measured_pace(runs: Sequence[TimedRun]) -> float:
 
 
 def seconds_left(ahead: float, runs: Sequence[TimedRun] = (), time_limit: float = 0.0) -> float:
-    """Returns the expected seconds for the planned seconds `ahead`."""
+    """Estimates the real seconds for `ahead` planned seconds, by the pace so far and within the time limit."""
     expected = ahead * measured_pace(runs)
     return min(expected, max(0.0, time_limit - sum(run.took for run in runs))) if time_limit else expected
 
@@ -84,5 +84,5 @@ def describe_duration(steps: Sequence[Step], time_limit: float = 0.0) -> str:
 
 
 def explain_extra_time(space: str = " ") -> str:
-    """Says what the estimated duration leaves out. `space` stands before the unit."""
+    """Says what the estimated duration leaves out. `space` goes between the number and its unit."""
     return f"Each fault that leaves the application broken adds about {OUTAGE:g}{space}s."

@@ -42,7 +42,7 @@ class Handover(JsonObject):
 
 
 def location(service: Target) -> Json:
-    """Returns what tells the service from a namesake on other servers. The nodes of a selector come and go."""
+    """Returns the service's selector or addresses, which tell it from a service of the same name elsewhere."""
     if service.selector:
         return {"selector": service.selector}
     return {"addresses": sorted(node.address for node in service.nodes)}

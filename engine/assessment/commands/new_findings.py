@@ -43,16 +43,14 @@ class NewFindings:
         return [one_line(line) for line in lines]
 
     def _has_news(self, tries: Sequence[Try]) -> bool:
-        """Returns whether the findings' keys changed. The next run waits for this, and a whole report takes three times
-        as long.
-        """
+        """Returns whether the findings' keys changed. This takes a third of the time of a whole report."""
         found = reading.derive_findings(rule_checks.FixedHistory(list_observations(self._plan, tries)))
         before, self._keys = self._keys, [{(each.key, each.is_risk) for each in part} for part in found]
         return self._keys != before
 
 
 def _findings_not_among(findings: Sequence[Finding], among: Sequence[Finding]) -> list[Finding]:
-    """Compares keys loosely, since a later traceback may make the key of a crash more exact."""
+    """Returns the findings that `among` lacks. Keys match loosely, since a traceback may refine them later."""
     return [
         one for one in findings if not any(key_suffixes.may_be_same(one.key, other.key) for other in among)
     ]

@@ -45,7 +45,7 @@ def finding_of(key: str, report: Report) -> Finding:
 
 
 def options_for(finding: Finding, chosen: Options = Options()) -> Options:  # noqa: B008 - it is frozen
-    """Returns the options that repeat a finding's faults, with the permissions and test data `chosen`."""
+    """Returns the options that repeat a finding's faults. Permissions and test data come from `chosen`."""
     kept = {name: getattr(chosen, name) for name in ("restart", "allow_data_loss", "stateless", "like")}
     traits = [questions.get_question(case.question).traits for case in finding.cases]
     command = chosen.failover_command if any(questions.Trait.HANDS_OVER in each for each in traits) else ""

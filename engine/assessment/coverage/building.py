@@ -63,8 +63,9 @@ def _replaced_question_rows(record: Record) -> Iterator[CoverageRow]:
 
 
 def _discarded_loss_rows(record: Record, reading: Reading) -> Iterator[CoverageRow]:
-    """Yields a blocking row for each run that lost data on a busy host. Such a run gives no finding, but its clean repeat
-    may be luck.
+    """Yields a row that blocks a pass for each run that lost data on a busy host.
+
+    Such a run gives no finding, but its clean repeat may be luck.
     """
     if any(finding.is_about(rules.About.LOSSES) for finding in reading.findings):
         return

@@ -25,9 +25,7 @@ def list_kind_states(reading: Reading, coverage: Table, plan: Plan) -> tuple[Kin
 
 
 def _applies(rule: type[Rule], plan: Plan) -> bool:
-    """Returns whether the plan can show this kind of finding. Most kinds need calls or journeys, which the assessment of
-    a store alone does not have.
-    """
+    """Returns whether the plan can show this kind of finding. A store alone has no calls or journeys."""
     if Trait.TAKES_LOCKS in rule.provoked_by:  # optional
         return any(
             Trait.TAKES_LOCKS in get_question(name).traits for step in plan.steps for name in step.asked

@@ -51,7 +51,7 @@ def _journey_rows(checked: Checked, suspected: Collection[str]) -> Iterator[Cove
 
 
 def _can_be_clear(observation: Observation) -> bool:
-    """Returns whether the fault may get a clear row. Single calls, and faults that hit too little, have their own."""
+    """Returns whether the fault may count as passed. Single calls and barely hit faults get other rows."""
     has_missed = observation.hit_nothing and get_question(observation.question).if_missed
     return not (observation.part or observation.is_hardly_hit or has_missed)
 

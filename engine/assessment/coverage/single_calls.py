@@ -30,7 +30,7 @@ def row_of(call: traced_calls.TracedCall, result: traced_calls.CallResult) -> Co
 
 
 def single_call_rows(results: Sequence[Result]) -> Iterator[CoverageRow]:
-    """Yields a row for each call and fault. If a call broke the application, its finding stands for the rest."""
+    """Yields a coverage row for each call and fault. None blocks a pass if a call broke the application."""
     chain, calls = continuing.continued_runs(results), continuing.merged_call_table(results)
     is_broken = any(map(continuing.breaking_calls, chain))
     was_busy = any(map(_was_busy, chain[-1:]))

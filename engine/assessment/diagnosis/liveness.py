@@ -17,7 +17,7 @@ def liveness_probes(observation: Observation, service: str) -> list[Json]:
 
 
 def seconds_until_restart(probes: list[Json]) -> float:
-    """Returns the seconds after which each of these probes has had its container restarted."""
+    """Returns the longest time in seconds that these probes may fail before their container is restarted."""
     return max((float(probe.get("patience", 0)) for probe in probes), default=0.0)
 
 
@@ -41,7 +41,7 @@ def restarted_nodes(observation: Observation, service: str) -> list[str]:
 
 
 def exits_by_supervisor(observation: Observation, service: str) -> list[Json]:
-    """Returns the exits outside Kubernetes that were asked for, after the health check had failed for a while."""
+    """Returns the exits that a supervisor outside Kubernetes caused after the health check kept failing."""
     if liveness_probes(observation, service) or not observation.has(Trait.UNAVAILABLE):
         return []
     began = observation.fault.injected_at

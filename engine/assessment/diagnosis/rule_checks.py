@@ -152,7 +152,7 @@ def _check_call_table(observation: Observation, part: Part) -> Checked:
 
 
 def _traced_crash_keys(signs: list[Sign]) -> tuple[str, ...]:
-    """Returns the keys of the crashes, if a traceback tells each from others."""
+    """Returns the keys of the crashes among the signs, or () unless a traceback identifies each of them."""
     keys = tuple(each.finding.key for each in signs if each.finding.is_about(About.EXIT))
     return keys if all(map(key_suffixes.suffix_of_key, keys)) else ()
 

@@ -12,9 +12,9 @@ MARGIN = 1.0  # seconds after a rollback, and before the end of a run
 
 
 def fault_that_stopped(effect: EffectResult, result: Result) -> Fault | None:
-    """Returns the fault after which no pass had the effect any more.
+    """Returns the fault after which no pass of the journey had the effect any more, or None.
 
-    If a process exited for good under a later fault, it is that one: the jobs of the earlier one may only have waited.
+    If a process exited for good under a later fault, returns that fault: earlier jobs may only have waited.
     """
     if first := first_fault_without(effect, result):
         exits = [row["at"] for row in final_exits(result)]
@@ -27,7 +27,7 @@ def fault_that_stopped(effect: EffectResult, result: Result) -> Fault | None:
 
 
 def final_exits(result: Result) -> list[Json]:
-    """Returns the crashes that no start was seen to follow. That of a replaced worker process is never seen."""
+    """Returns the crashes after which no restart was seen. A worker process's restart is never seen."""
     exits = result.measurements.get("exits", ())
     return [row for row in exits if row["back_at"] is None and not row.get("caused") and rows.is_crash(row)]
 
@@ -37,7 +37,7 @@ def _injection_time(fault: Fault) -> float:
 
 
 def first_fault_without(effect: EffectResult, result: Result) -> Fault | None:
-    """Returns the fault of the first pass from which on the effect is missing."""
+    """Returns the fault under which the effect went missing for the rest of the run, or None."""
     if effect.verdict is not Verdict.VIOLATED or effect.still_arriving or not result.faults:
         return None
     if _may_be_chance(effect):

@@ -81,15 +81,16 @@ def choose_sources(
 
 
 def _unquote_timeouts(logs: list[Source], *, is_located: bool) -> list[Source]:
-    """Drops the quotes of timeouts, which don't explain a missing one. Without a stack, their frames still show where
-    calls waited.
+    """Drops the logs' quotes, unless they say that a pool is exhausted: errors don't explain a missing timeout.
+
+    Unless a stack `is_located`, entries stay for their frames, which show where calls waited.
     """
     kept = [log if pools.says_exhausted(log.quote) else log._replace(quote="") for log in logs]
     return [log for log in kept if log.quote or (log.location and not is_located)]
 
 
 def _log_before_exit(finding: Finding, exits: list[Json], logs: list[Source]) -> list[Source]:
-    """Returns at most one entry, if possible the traceback after which the finding's key is named."""
+    """Returns at most one log entry from just before an exit, preferably the finding's own traceback."""
     logs = [log for log in logs if not _is_of_other_thread(log)]
     suffix = key_suffixes.suffix_of_key(finding.key)
     own = [log for log in logs if suffix and key_suffixes.suffix_for(log.trace) == suffix]
@@ -109,7 +110,7 @@ def _is_of_other_thread(log: Source) -> bool:
 
 
 def _tracebacks_outside_requests(logs: list[Source]) -> list[Source]:
-    """Returns the tracebacks that may be of a loop. It fails once at its line, and a request handler many times."""
+    """Returns the tracebacks outside request handlers, rarest first, since a loop fails only once."""
     traced = [log for log in logs if log.trace and not _SERVER.search(log.row["text"])]
     return sorted(
         traced, key=lambda log: sum(each.row["count"] for each in logs if each.location == log.location)

@@ -46,6 +46,7 @@ class Source(NamedTuple):
 
 
 def collected_rows(observation: Observation, collector: str, service: str) -> list[Json]:
+    """Returns the rows that one collector, such as `logs`, recorded for the service."""
     return [row for row in observation.result.measurements.get(collector, ()) if row["service"] == service]
 
 

@@ -73,7 +73,7 @@ def add_evidence(finding: Finding, history: Sequence[Observation]) -> Finding:
 
 
 def _move_to_balancer(finding: Finding, observation: Observation) -> Finding:
-    """Moves the finding to a known balancer that failed to use the other nodes, since its settings must change."""
+    """Blames the finding on a known balancer that failed to use the other nodes, if there is one."""
     if paths.service(observation.plan, finding.dependency).nodes > 1:
         for journey in (each for each in observation.journeys if each.name == finding.journey):
             moved = replace(finding, service=observation.caller(journey))
@@ -149,7 +149,7 @@ def _response_excerpts(finding: Finding, observation: Observation) -> Iterator[E
 
 
 def _limit_excerpts(excerpts: Sequence[Excerpt]) -> tuple[Excerpt, ...]:
-    """Keeps the first of each type, and one of those that several nodes share."""
+    """Keeps the first MAX_EXCERPTS excerpts of each type, and drops those with a repeated text."""
     kept: list[Excerpt] = []
     for excerpt in excerpts:
         texts = [other.text for other in kept if other.type == excerpt.type]

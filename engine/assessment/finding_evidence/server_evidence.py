@@ -35,7 +35,7 @@ def add_server_errors(finding: Finding, observation: Observation) -> Finding:
 
 
 def _new_errors(finding: Finding, observation: Observation) -> list[Source]:
-    """Returns each pattern once, the most telling first. Only what went on after the rollback explains a recovery.
+    """Returns the new errors in the servers' logs, one for each pattern, the most telling first.
 
     The logs of a run include those of the coordinator. A lost connection may be no more than the fault itself.
     """

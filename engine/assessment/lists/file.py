@@ -60,7 +60,7 @@ class QuestionTest(NamedTuple):
     where: str = ""
 
     def places(self, offered: Collection[Place]) -> list[Place]:
-        """Returns the tests that this entry stands for, given those that a plan offers. One may not be offered."""
+        """Returns the tests that this entry selects among those `offered`, or else the test as it is written."""
         own = Place(self.caller or self.service, self.service, self.question)
         if self.caller or own in offered:
             return [own]
@@ -106,7 +106,7 @@ class ApplicationFile:
         return _drop_monitor_keys(rest) | {"targets": services}
 
     def places(self, offered: Collection[Place]) -> list[Place]:
-        """Returns the tests that its questions stand for, given those that a plan offers."""
+        """Returns the tests that the file's questions select, given the tests that a plan offers."""
         return list(dict.fromkeys(place for asked in self.questions for place in asked.places(offered)))
 
 
@@ -134,7 +134,10 @@ def own_environment(data: Json) -> str:
 
 
 def _refuse_fixed_addresses(written: Json, lines: Lines, environment: str) -> None:
-    """Raises BadInput if a file of another environment would aim the services at the servers of that one."""
+    """Raises BadInput if the file is for another environment and has a service without variables.
+
+    That service would point at the servers of the other environment.
+    """
     if (own := own_environment(written)) == DEFAULT_ENVIRONMENT and "environment" not in written:
         return
     reader = Reader(lines)

@@ -46,7 +46,7 @@ def add_durations(tests: Sequence[ResultOfTest], tries: Sequence[Try]) -> tuple[
 
 
 def result_of_run(name: str, run: str, result: Result) -> ResultOfTest:
-    """Returns what one run says about its experiment, which has this name."""
+    """Turns the result of one run into the test result of the saved experiment `name`."""
     recovery, (lost, written) = result.user_recovery, writes.count(result)
     seconds, is_certain = recovery.time_to_recover_from_injected, not (recovery.in_doubt or recovery.at_least)
     if not recovery.broken and recovery.availability is not None and result.verdict is not Verdict.UNKNOWN:
@@ -153,7 +153,7 @@ def _is_replaced(row: CoverageRow) -> bool:
 def _result_from_single_calls(
     test: PlannedTest, report: Report, observations: Sequence[Observation]
 ) -> ResultOfTest:
-    """Reads a question about lost responses from the single calls of the same two services that got this fault."""
+    """Builds the result of a lost-response test from the single calls whose responses were dropped."""
     of_calls = test._replace(place=test.place._replace(question=CALLS))
     rows = [row for row in report.coverage_table if _is_about(of_calls, row)]
     entries = {row.call for row in rows if row.call.endswith(f" {RESPONSE_LOST}") and row.has_result}
@@ -174,7 +174,7 @@ def _result_from_single_calls(
 
 
 def _add_recovery_and_loss(result: ResultOfTest, observations: Sequence[Observation]) -> ResultOfTest:
-    """Adds the longest recovery under these faults of one run and the writes that they lost, and applies the RTO."""
+    """Adds the longest recovery time and the lost writes to a test's result, and applies the RTO."""
     if not observations:
         return result
     outages = {each.fault.id: objective_figures.outage_under(each) for each in observations}

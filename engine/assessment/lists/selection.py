@@ -125,7 +125,7 @@ def narrow_plan(
 
 
 def why_not_planned(plan: Plan, place: Place) -> NotTested:
-    """Returns the plan's reason for this test, or else the one for all tests between its two services."""
+    """Returns why the plan lacks this test: its own reason, or else the reason for its pair of services."""
     for question in (place.question, ""):
         for gap in plan.not_tested:
             is_about_services = (gap.service, gap.dependency) == place[:2]

@@ -29,7 +29,7 @@ def is_in(value: object) -> bool:
 
 
 def map_texts(value: Any, change: Callable[[str, str], object], where: str = "") -> Any:
-    """Returns a copy in which `change` has replaced each text. It gets the text and its place."""
+    """Returns a copy of a nested value in which each string is replaced by `change(string, its path)`."""
     if isinstance(value, Mapping):
         return {key: map_texts(part, change, f"{where}.{key}".lstrip(".")) for key, part in value.items()}
     if isinstance(value, list | tuple):
@@ -38,12 +38,12 @@ def map_texts(value: Any, change: Callable[[str, str], object], where: str = "")
 
 
 def escape(value: Any) -> Any:
-    """Returns a copy that `fill` turns into the value again."""
+    """Returns a copy in which each `${…}` is escaped, so that `fill` leaves it as it is."""
     return map_texts(value, lambda text, _: VARIABLE.sub(lambda found: f"${found[0]}", text))
 
 
 def fill(data: Json, lines: Lines, environment: str, environ: Mapping[str, str]) -> Json:
-    """Returns the document with the values of `environ`, or else with its own for the environment. Raises BadInput."""
+    """Fills in the variables from `environ`, or else from the document's own values. Raises BadInput."""
     reader = Reader(lines)
     environments = reader.mapping(data.get(KEY) or {}, KEY, ())
     own = reader.mapping(environments.get(environment) or {}, f"{KEY}.{environment}", ())

@@ -41,7 +41,7 @@ def allow_early_end(plan: Plan, step: Step, record: Record) -> Step:
 
 
 def _can_end_early(plan: Plan, step: Step) -> bool:
-    """Returns whether good passes show that the step has recovered. They don't for a worker or a cluster."""
+    """Returns whether successful journeys alone prove a recovery. For a worker or a cluster they don't."""
     is_special = step.writes_data or step.key in OF_ALL_ARROWS or is_search(step) or plan.verifies
     if is_special or step.lost_place or not (plan.journeys and step.questions and "pace" in step.document):
         return False
@@ -54,10 +54,10 @@ def _can_end_early(plan: Plan, step: Step) -> bool:
 
 
 def _passes_suffice(plan: Plan, step: Step) -> bool:
-    """Returns whether quick passes may replace the time of a fault.
+    """Returns whether a fault may end after enough journey passes, without waiting for its planned time.
 
-    They may not with a data check. A request is answered at once, while its background work may retry and then give
-    up. `down` is no substitute there, since applications treat each kind of failure differently.
+    It may not with a data check, since background work may retry and give up long after the request. The long fault
+    `down` is no substitute, since applications treat each kind of failure differently.
     """
     if any(journey.effects for journey in plan.journeys):
         return False

@@ -17,9 +17,9 @@ class Turn(NamedTuple):
 
 
 def widest_turns_first(steps: Sequence[Step], known: Timeouts | None = None) -> Iterator[Turn]:
-    """Yields the held calls, one hang for each caller, and then the steps as planned.
+    """Yields the plan's questions in running order: held calls, one hang for each caller, then the rest.
 
-    Most applications lack a timeout. So a hang comes before the rest of its step, whose silent faults it may spare.
+    Most applications lack a timeout. A hang that shows this makes the step's other silent faults needless.
     """
     given_up, missing = (known.given_up, known.missing) if known else (set(), set())
     yield from (Turn(step, step.asked) for step in steps if held_calls.is_timeouts_step(step))

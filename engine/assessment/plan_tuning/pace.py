@@ -107,7 +107,7 @@ class Pacing:
         return replace(step, document={**step.document, "pace": given}) if given and has_load(step) else step
 
     def control(self) -> Step | None:
-        """Returns the run without a fault that tells whether a fault caused rejections, if one is due."""
+        """Returns a run without a fault, if one is needed to tell whether a fault caused rejected requests."""
         check = next((step for step in self._plan.repairs if step.key == CHECK), None)
         if not self._doubted or check is None:
             return None
@@ -145,7 +145,7 @@ class Pacing:
         self._has_exited = has_exited_node(result)
 
     def _forget_overload(self) -> None:
-        """Drops the latest faults if the application stayed broken after them, and the checks since: the load did that."""
+        """Drops the last run with faults and all later runs, if overload has left the application broken."""
         last = max((i for i, one in enumerate(self.tries) if one.result.faults), default=0)
         if any(
             stays_broken(one.result) and not has_exited_node(one.result)
@@ -172,7 +172,7 @@ class Pacing:
             self._has_begun |= result.ending == "finished"
 
     def _add_try_with_faults(self, one: Try, load: OwnLoad) -> None:
-        """Keeps a run with faults. Its rejections await a control run, unless one has explained them."""
+        """Keeps a run with faults. Notes its rejected requests for a control run, unless one has covered them."""
         of_logins = tuple(rejected for rejected in load.rejections if rejected.of == LOGINS)
         self._lower_load(replace(load, rejections=of_logins, refused_login=""))  # the next check will tell
         self._has_begun = True
@@ -193,7 +193,7 @@ class Pacing:
         self._doubted = {}
 
     def _lower_load(self, load: OwnLoad) -> bool:
-        """Lowers what `load` shows to be too much without a fault. Returns whether it shows any such thing."""
+        """Lowers the load or sets `obstacle` if a run without faults shows overload. Returns whether it did."""
         if not self._few_logins and (load.logins_waited or any(r.of == LOGINS for r in load.rejections)):
             self._few_logins = True
             self._causes.append("a rate limit rejected logins")
@@ -221,7 +221,7 @@ class Pacing:
         return True
 
     def _may_be_stale(self, load: OwnLoad) -> bool:
-        """Returns whether reset connections may explain a refused login, which holds only for the first refusal."""
+        """Returns whether reset connections may explain a refused login. They excuse only the first refusal."""
         before = self.tries[-1].result.own_load if self.tries else None
         return bool(load.reset) and not (before and before.refused_login)
 

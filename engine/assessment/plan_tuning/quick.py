@@ -55,7 +55,7 @@ def fitting_part(plan: Plan, step: Step, tries: Sequence[Try]) -> Step | None:
 
 
 def limit_to_time_left(plan: Plan, step: Step, tries: Sequence[Try]) -> Step:
-    """Cuts the faults on single calls to the time left, since they last while there are calls to try."""
+    """Limits the step that fails single calls to the time left, since it runs while there are calls to try."""
     if not (plan.time_limit and each_call.is_call_step(step)):
         return step
     most = round(max(MIN_SWEEP, time_left(plan, tries)))

@@ -53,7 +53,7 @@ def unlisted_call_gaps(calls: Sequence[call_learning.Dependency], scope: Scope) 
 
 
 def refuse_unreached(way: Asking, target: str, sockets: Sockets, *, of_calls: bool) -> None:
-    """Raises Refused for a fault on the network that calls over a Unix socket would pass by."""
+    """Raises Refused if a network fault would miss the calls, because they use a Unix socket."""
     hit, to = way.service or target, way.parameters.get("to")
     is_incoming = (
         of_calls and not to and any(INCOMING.intersection(w) for w in ways_of(FAULTS.get(way.kind).needs))

@@ -34,15 +34,15 @@ def slow_down_plan(plan: Plan, max_rate: float | None, check_interval: float) ->
 
 
 def has_load(step: Step) -> bool:
-    """False for a restart, which sends no requests, and for a saved experiment, which has its own load."""
+    """Returns whether the step runs the plan's journeys. Restarts and saved experiments don't."""
     return bool(step.document.get("stored_journeys", True)) and not step.is_experiment
 
 
 def _lengthen_step(
     step: Step, probes: list[Json], before: float, now: float, check: float, limit: float
 ) -> Step:
-    """Lengthens a step's baseline, faults and recovery for a rate that fell from `before` to `now`. `check` are the
-    seconds that surely contain a health check.
+    """Lengthens a step's baseline, faults and recovery for a rate that fell from `before` to `now`. `check` is a time in
+    seconds that always contains a health check.
     """
     planned = step.document
     faults = [_lengthen_fault(fault, before, now, check, limit) for fault in planned.get("faults", [])]

@@ -147,7 +147,7 @@ def read_faults(faults: list[Json]) -> tuple[ExperimentStep, ...]:
 
 
 def clearest_error(errors: Sequence[EngineError]) -> EngineError:
-    """Returns the first error in which a guard rail forbids a fault that would otherwise work, or else the first error."""
+    """Returns the error to show: the first refusal by a guard rail, or else the first error."""
     return max(errors, key=lambda error: isinstance(error, _Forbidden))  # the first wins a tie
 
 

@@ -101,7 +101,7 @@ class LossPlanner:
         self.feasibility.first_possible(self.scope.entry, [[kill]], of_calls=False)
 
     def _document(self, title: str, hit: list[Target], loss: Asking) -> Json:
-        """Returns the experiment, whose faults the caller sets."""
+        """Returns the document of the experiment that loses a zone or host, still without its faults."""
         if not self.store:
             return self.scope.document(title, self.scope.entry, [], self.scope.services)
         others = [service.name for service in hit if service is not self.scope.entry]

@@ -92,7 +92,7 @@ class StepPlanner:
         return store
 
     def add_lost_places(self, store: of_store.StorePlan | None) -> None:
-        """Adds a step for each zone and each host. Without journeys, a store's workload stands for its users."""
+        """Adds a step that loses each zone and each host. Without journeys, a store's workload acts as users."""
         under_workload = store.store if store and store.steps and not self._scope.journeys else None
         planner = LossPlanner(
             self._scope, self._options, self._feasibility, self._allow, self.failovers, under_workload

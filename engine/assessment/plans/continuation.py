@@ -29,12 +29,12 @@ def extend_to_full_plan(plan: Plan) -> Plan:
 
 
 def plan_at_reported_load(plan: Plan, report: Report) -> Plan:
-    """Returns the plan at the load that its runs have come to. The report tells which, so no run is read."""
+    """Returns the plan at the lowered load that its report records, without reading any run."""
     return slow_down_plan(plan, report.max_rate, report.check_interval) if report.pace else plan
 
 
 def open_parts(plan: Plan, states: Sequence[str], not_tested: Sequence[NotTested]) -> list[Step]:
-    """Returns the planned steps without their answered faults. The report tells which, so no run is read."""
+    """Returns the open steps, cut down to their unanswered questions. It uses the report and reads no run."""
     gaps = {(gap.service, gap.dependency, gap.question) for gap in not_tested}
     parts = (
         step
@@ -47,7 +47,7 @@ def open_parts(plan: Plan, states: Sequence[str], not_tested: Sequence[NotTested
 
 
 def remaining_steps(plan: Plan, unfinished: Sequence[Step]) -> list[Step]:
-    """Returns what the extended plan would still run. `unfinished` are the open parts of this one."""
+    """Returns the steps that the full plan would still run, given the `unfinished` steps of this plan."""
     finished = {(step.whole, name) for step in plan.steps for name in step.asked}
     finished -= {(step.whole, name) for step in unfinished for name in step.asked}
     parts = (

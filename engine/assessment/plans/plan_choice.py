@@ -107,7 +107,7 @@ def choose_for_verification(
 
 
 def _recreate_situation(step: Step, verified: Verified) -> Step:
-    """Returns the step that hits the same role as before, and brings the finding's situation about."""
+    """Returns the step aimed at the same node role as the finding, with the request burst that it needs."""
     if step.lost_place:
         return step
     own = (case for case in verified.cases if case.dependency == step.dependency == step.service)

@@ -78,7 +78,6 @@ class Scope:
         return self.experiment(self.document("Journeys", self.entry, faults=[])).journeys
 
     def _journey_summaries(self) -> list[Journey]:
-        """Returns the facts about each journey that the plan stores."""
         return [
             Journey(
                 j.name,

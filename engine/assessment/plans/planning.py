@@ -172,7 +172,6 @@ def _service_summaries(scope: Scope, planner: StepPlanner, *, live: bool) -> tup
 
 
 def _service_summary(service: Target, planner: StepPlanner, *, asks_for_socket: bool) -> Service:
-    """Returns the facts about a service that the plan stores for its report."""
     return Service(
         service.name,
         service.kind,

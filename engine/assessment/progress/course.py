@@ -107,7 +107,7 @@ def _with_time_for_backlog(step: Step, record: Record) -> Step:
 
 
 def _repair_or_next_test(plan: Plan, record: Record) -> Action:
-    """Returns the repair that the application needs, or else the next test. Nothing waits if no test is left."""
+    """Returns the repair that the application needs, or else the next test. It waits only if tests are left."""
     upcoming = _within_time_limit(plan, record, _next_test(plan, record))
     repair = _needed_repair(plan, record)
     if repair and repair.kind == WAIT and upcoming.kind == DONE:

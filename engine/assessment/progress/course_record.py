@@ -62,9 +62,7 @@ class _Break(NamedTuple):
 
 
 def _needed_person(later: Sequence[tuple[Step, Result]]) -> bool:
-    """Returns whether the repairs waited for a person. A failed check followed by another one shows that no restart was
-    left to try.
-    """
+    """Returns whether a person had to repair the application: a failed check was followed by another one."""
     repairs = list(takewhile(lambda run: not run[0].questions, later))
     return any(
         step.key == after.key == CHECK and (stays_broken(result) or not has_begun(result))
@@ -129,7 +127,7 @@ class Record:
         return self._asked.setdefault((step.whole, question), QuestionTally())
 
     def _count_run(self, step: Step, result: Result, *, was_broken: bool) -> None:
-        """Counts a run for each of its questions. A stop, or an application that was broken before, is no failure."""
+        """Adds a run to each question's tally. A stopped run, or one that began broken, is not a failure."""
         given = reasons_unanswered(step, result)
         for question in step.asked:
             asked = self.of(step, question)
@@ -168,8 +166,10 @@ class Record:
         return [result for step, result in tables if not any(reasons_unanswered(step, result).values())]
 
     def _is_open(self, step: Step, question: str) -> bool:
-        """Returns whether the question needs a run. A fault that hit no call gets one more if other faults did, since an
-        open circuit breaker may have been the cause.
+        """Returns whether the question still needs a run.
+
+        A fault that hit no call gets a second run if other faults did hit, since an open circuit breaker may have been
+        the cause.
         """
         asked = self.of(step, question)
         is_used = any(self.of(step, other).is_answered for other in step.asked)
@@ -192,7 +192,7 @@ class Record:
         return has_runs_left and not self._unstartable_service(step, question)
 
     def _unstartable_service(self, step: Step, question: str) -> str:
-        """Returns the service whose nodes the question would end, although a start of one has failed, or ""."""
+        """Returns a service that the question would stop although it has failed to start before, or ""."""
         ended = (service for own, _, service in step.endings if own == question) if self.failed_starts else ()
         return next((service for service in ended if service in self.failed_starts), "")
 
@@ -202,7 +202,7 @@ class Record:
         return len(others) < len(step.asked) and all(self.is_settled(step, name) for name in others)
 
     def _would_break(self, step: Step, question: str) -> bool:
-        """Returns whether the application stayed broken after a fault that the same callers would feel again."""
+        """Returns whether asking this question would break the application again, judging by earlier runs."""
         sure = [
             earlier.is_sure
             for earlier in self._breaking

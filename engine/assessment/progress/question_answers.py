@@ -161,14 +161,14 @@ def stays_broken(result: Result) -> bool:
 
 
 def describe_host_ban(result: Result) -> str:
-    """Returns a sentence with the remedy if a server has blocked its client's host. No restart of the client helps."""
+    """Returns the message and remedy if a server has banned its client's host, which no restart fixes, or ""."""
     return next(
         (f"{row.headline.rstrip('.')}." for row in result.expectations if row.name == host_bans.NAME), ""
     )
 
 
 def has_exited_node(result: Result) -> bool:
-    """Returns whether a node was gone at the end. If the next run works, something else has started it."""
+    """Returns whether a node exited during the run and had not come back by its end."""
     return bool(exited_services(result))
 
 

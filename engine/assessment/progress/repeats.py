@@ -38,7 +38,7 @@ def _why_inconclusive(checks: Sequence[Checked]) -> str:
 
 
 def _why_unproven(verified: Verified, checks: Sequence[Checked]) -> str:
-    """Returns the reason for another run if the latest has passed, but too few have to rule out luck."""
+    """Returns a reason to run again if the latest run passed but luck is not yet ruled out, or else ""."""
     if not (verified.situation and checks):
         return ""
     case = vars(verified.cases[0])

@@ -145,7 +145,7 @@ class Questions:
         self.rate = rate
 
     def sampled(self, kind: str, parameters: Json, passes: int, *, detected: bool = False) -> Asking:
-        """Returns a fault that lasts for that many passes at the usual rate, and for fewer of a slow journey."""
+        """Plans a fault that lasts for `passes` passes of each journey, or for fewer if a journey is slow."""
         passes = min(passes, math.ceil(min(self.rate, passes) * passes / 2))
         return self.lasting(kind, parameters, passes, detected=detected)
 
@@ -161,7 +161,7 @@ class Questions:
         return Asking(kind, parameters, 5 + first, LONGEST_WAIT + first, Until(LEAST, MIN_PASSES, timeouts=3))
 
     def of_calls(self, question: str, dependency: Target, *, to: bool) -> list[Asking]:
-        """Returns the first fault of each scenario. Raises Refused."""
+        """Returns the first fault of each way to ask the question about the dependency. Raises Refused."""
         return [scenario[0] for scenario in get_question(question).scenarios(Subject(dependency, self, to))]
 
     def of_nodes(self, question: str, service: Target) -> list[Asking]:
@@ -190,7 +190,7 @@ class Subject(NamedTuple):
 
     @property
     def is_optional(self) -> bool:
-        """Returns whether the service is an optional dependency, or behind one. A fallback may need time to set in."""
+        """Returns whether the service is optional or behind an optional one, so that a fallback may need time."""
         names = {name for service in self.services for name in service.optional}
         while behind := {n for s in self.services if s.name in names for n in s.depends_on} - names:
             names |= behind
@@ -221,7 +221,7 @@ class Question:
     needs_time: ClassVar[bool] = True  # false if the passes in its `until` are evidence enough, however quick
 
     def scenarios(self, subject: Subject) -> Sequence[Scenario]:
-        """Returns the ways to ask, the best first, or none where the question does not apply.
+        """Returns the series of faults that can ask this question, best first, or [] if it does not apply.
 
         Raises Refused to list the question under *Not tested*.
         """

@@ -24,8 +24,9 @@ class ConsumerKilled(Question):
     traits = Trait.INTERRUPTS_JOBS
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        """Slows the broker, resets the dependency's calls, and kills the consumer. A slow dependency would not do, since
-        it still performs the call of a dead process.
+        """Plans to slow the broker, reset the dependency's calls, and kill the consumer.
+
+        Slowing the dependency would not work, since it would still perform the dead consumer's call.
         """
         caller = subject.caller
         if not (caller and subject.has_effects) or kinds.facts_of(subject.service.kind).is_broker:

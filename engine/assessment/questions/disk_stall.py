@@ -50,9 +50,9 @@ class DiskStall(ClusterQuestion):
 
 
 def time_to_notice(kind: str, values: Callable[[str], Iterable[str]]) -> int:
-    """Returns the seconds that the store's own check of its disk may need, or 0 if it has none that is on.
+    """Returns the seconds that the store's own disk check may need to notice a stall, or 0 if it is off.
 
-    `values` returns those of a setting on the nodes. A check begins within one period, and fails after another.
+    `values(name)` returns a setting's values on the nodes. A check begins within one period, and fails after another.
     """
     switches = (each.settings[0] for each in managers.safeguards(kind) if "disk-stall" in each.against)
     enabled = (value for switch in switches for value in values(switch.name) if switch.accepts(value))

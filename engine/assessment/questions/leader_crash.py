@@ -27,7 +27,7 @@ class LeaderCrash(ClusterQuestion):
         return [[store.until_writes_resume("kill", each)] for each in ways]
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        """Under an application, as `leader-killed`, the fault lasts until the journeys succeed again."""
+        """Plans the leader's kill for `leader-killed`. It lasts until the application's journeys succeed again."""
         if subject.shape != CLUSTER:
             return []
         usual = max(10, min(subject.failover, FAILOVER))

@@ -28,7 +28,7 @@ class LeaderFreeze(ClusterQuestion):
         return [[store.until_writes_resume("pause", {"nodes": store.leader}, is_silent=True)]]
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        """Under an application, as `leader-silent`, the fault lasts until the journeys succeed again."""
+        """Plans the leader's pause for `leader-silent`. It lasts until the application's journeys succeed again."""
         if subject.shape != CLUSTER or not subject.failover or subject.timing.rate == math.inf:
             return []
         read = failover.known_failover(subject.service, is_cut_off=True) if subject.is_live else None

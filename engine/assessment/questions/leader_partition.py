@@ -34,7 +34,7 @@ class LeaderPartition(ClusterQuestion):
         return store.until_writes_resume("partition", cut, is_silent=True)
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        """Under an application, as `leader-cut-off`, a kill forces the failover that reveals lost writes."""
+        """Plans `leader-cut-off`: a partition, and then a kill to force the failover that reveals lost writes."""
         kills = [kill._replace(during=True) for (kill,) in LeaderCrash().scenarios(subject)]
         if kills and not subject.has_effects:
             raise missing_data_check(f"{subject.service.name} loses writes")

@@ -54,7 +54,7 @@ class Switchover(ClusterQuestion):
         return [[store.until_writes_resume(TRANSFER, {"nodes": "leader"})._replace(usual=USUAL_TRANSFER)]]
 
     def plan_failover(self, store: Store) -> Asking:
-        """Returns the failover command or a leader transfer. It refuses none, since the preflight will say why."""
+        """Returns the failover command or a leader transfer. The run's preflight checks whether it is possible."""
         if store.failover_command:
             return super().plan_failover(store)
         # The manager waits for no restart, as it may after a crash.
@@ -71,7 +71,7 @@ def _refuse_without_driver(service: Target, *, can_transfer: bool) -> None:
 
 
 def _refuse_impossible(store: Store) -> None:
-    """Raises if the login or the manager allows no switchover. It only captures state, and changes nothing."""
+    """Raises an EngineError if the login or the failover manager allows no switchover. Changes nothing."""
     if store.leader_name:
         fault, leader = faults.find_fault_class(TRANSFER)(), store.service.node(store.leader_name)
         with suppress(Unreachable):  # it may answer by the time of its step

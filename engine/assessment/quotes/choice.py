@@ -39,8 +39,7 @@ def says_breaker_opened(log: Source) -> bool:
 def best_quote_of_run(
     result: Result, rows: Iterable[Json], plan: Plan, waits: Sequence[str]
 ) -> Source | None:
-    """Returns the run's best log entry to quote: with a location, nearest to the fault, and then the most frequent.
-    `waits` are the ids of the faults that only keep calls waiting.
+    """Returns the run's best log entry to quote: with a location, nearest to the fault, most frequent.
 
     `waits` are the ids of the faults that only keep calls waiting.
     """
@@ -125,8 +124,9 @@ def _own_errors(log: Source, subject: Subject) -> Iterator[tuple[Error, Names]]:
 
 
 def _attach_quote(log: Source, error: Error, subject: Subject) -> Source | None:
-    """Returns the entry with this error as its quote. A wait is not explained by another error, such as the reset that
-    ends the fault, so only the frames count then.
+    """Returns the log entry with this error as its quote.
+
+    If the fault only makes calls wait, an error of another kind gives only a location, or None without one.
     """
     log = log._replace(trace=error.trace)
     if subject.is_wait and not words.says_wait(error.context):
@@ -135,7 +135,7 @@ def _attach_quote(log: Source, error: Error, subject: Subject) -> Source | None:
 
 
 def shorten_quote(line: str) -> str:
-    """Times and ids may fill the start of a line, so the cut keeps the words of the failure."""
+    """Shortens a log line to MAX_QUOTE characters, keeping the part that says what failed."""
     line = words.strip_nginx_fields(line)
     at = words.failure_at(line) or 0
     if len(line) > MAX_QUOTE and at > MAX_QUOTE - LEAD:

@@ -32,7 +32,7 @@ class Error(NamedTuple):
 
 
 def errors_in_entry(log: Source) -> Iterator[Error]:
-    """Yields a log entry's errors, the outermost first. Mixed-up scraps of several tracebacks have none."""
+    """Yields a log entry's errors, the outermost first. Lines that are stack frames are left out."""
     text, trace = log.row["text"], log.trace
     heading = text.partition("\n")[0].partition("\\n")[0]  # a line of JSON may hold a whole stack
     if trace and trace.language == "python":

@@ -42,8 +42,9 @@ class Subject:
         return cls(tuple(paths.service(plan, name) for name in names), others, is_wait)
 
     def named_by(self, error: Error) -> Names:
-        """Returns whether the error is about this dependency, another one, or none. A client or a product rules out all
-        services of other kinds, and names decide among the rest.
+        """Returns whether the error is about this dependency, another one, or none.
+
+        A client library or product in the error narrows down the kind of service, and then names decide.
         """
         named = set(_kinds_named_in(error))
         pairs = [{name, kind.client_like} for name, kind in kinds.every() if kind.client_like]

@@ -82,7 +82,7 @@ def without_paths(line: str) -> str:
 
 
 def failure_at(line: str) -> int | None:
-    """Returns where the line says that a call failed, or None."""
+    """Returns the index at which a log line says that a call failed, or None."""
     plain = without_paths(line)
     if found := _WAIT.search(plain) or _FAILED_CALL.search(plain) or BREAKER.search(plain):
         return found.start()

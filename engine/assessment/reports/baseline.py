@@ -286,7 +286,7 @@ def _is_among(finding: Finding, keys: set[str]) -> bool:
 
 
 def _why_still_open(finding: Finding, report: Report) -> NotTested | None:
-    """Says why a finding of the baseline is neither found nor fixed. Returns None if its fault was not injected."""
+    """Says why a baseline finding is neither found again nor fixed, or returns None if it was not tested."""
     if finding.kind not in rules.REGISTRY:
         why, remedy = "this version has no such rule", "Install its plug-in, or upgrade chaosboard."
     elif (proof := clean_runs.build_proof(finding, report.clean_runs)).situation and proof.passes:

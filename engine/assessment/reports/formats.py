@@ -43,7 +43,7 @@ def cell_figures(cell: Cell) -> list[str]:
 
 
 def _group_gaps(gaps: Sequence[NotTested]) -> list[tuple[str, str]]:
-    """Returns each place with its questions, and the reason with its remedy. One reason makes one line."""
+    """Returns (services and questions, reason and remedy) for what was not tested, one pair for each reason."""
     questions: dict[tuple[str, str], list[str]] = {}
     for gap in gaps:
         why = f"{gap.reason.rstrip('.')}. {gap.remedy}".strip()
@@ -191,7 +191,7 @@ def _undecided_and_fixed(report: Report) -> list[tuple[str, list[str]]]:
 
 
 def _gap_reason_lines(report: Report) -> list[str]:
-    """Returns a line for each reason of a gap. An incomplete assessment gets all, since any may hide a defect."""
+    """Returns a line for each reason why something was not tested. A complete assessment lists only a few."""
     lines = []
     for group in wording.group_by_remedy(report.not_tested):
         first, *others = (_with_places(reason, ", ".join(places)) for reason, places in group.reasons.items())
@@ -473,7 +473,7 @@ def junit(report: Report) -> str:
 
 
 def _add_tests(report: Report, case: Callable[..., None]) -> None:
-    """Adds one case for each test of a list. One that was inconclusive is an error, and one that did not run is skipped."""
+    """Adds a JUnit case for each test of a list. An inconclusive test is an error, and one not run is skipped."""
     for test in report.tests:
         where = "experiments" if test.question == EXPERIMENT else format_place(test.service, test.dependency)
         findings = [finding for finding in report.findings if finding.key in test.findings]

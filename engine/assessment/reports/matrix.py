@@ -79,8 +79,9 @@ def _columns(plan: Plan) -> list[paths.Call]:
 
 
 def _does_fault_hit_call(seen: Observation, journey: Seen, call: paths.Call) -> bool:
-    """Returns whether the fault counts for this call. One on a dependency's nodes hits all its callers, and counts for
-    those that the journey waits for.
+    """Returns whether the fault counts for this caller and dependency in the journey's row of the matrix.
+
+    A fault on the dependency's nodes counts for each caller that the journey waits for.
     """
     if not seen.on_nodes:
         return (seen.step.service, seen.dependency) == call
@@ -89,9 +90,7 @@ def _does_fault_hit_call(seen: Observation, journey: Seen, call: paths.Call) -> 
 
 
 def _impact(seen: Observation, journey: Seen) -> str:
-    """Returns the fault's impact on the journey. A busy host slows any journey, so slowness is not blamed on calls for
-    which the journey doesn't wait.
-    """
+    """Returns the fault's impact on the journey. Slowness is not blamed on calls that it does not wait for."""
     under, calls = journey.under, call_signs.calls_of(seen, journey)
     is_late = any(
         effect.backlog and effect.backlog.fault == seen.fault.id for effect in journey.whole.effects
@@ -191,7 +190,7 @@ def _build_cell(name: str, call: paths.Call, trials: list[_Trial]) -> Cell:
 
 
 def _longest_recovery(trials: list[_Trial], run: str) -> tuple[float | None, float | None]:
-    """Returns the seconds from the rollback and from the injection, both of one fault of that run."""
+    """Returns the run's longest recovery, as seconds since the rollback and since the injection."""
     times = [
         (answer.recovery, trial.journey.under.time_to_recover_from_injected or 0.0)
         for trial in trials
@@ -217,7 +216,7 @@ def _failover_outage(trial: _Trial) -> float | None:
 
 
 def _rank_by_recovery(answer: Answer) -> tuple[float, ...]:
-    """Returns a sort key by severity, in which a slow or missing recovery outranks all but impact and data."""
+    """Returns a sort key for answers: by impact, then harmed data, then a slow or missing recovery."""
     impact, harmed, *rest = _severity_rank(answer)
     recovery = math.inf if answer.recovery is None else answer.recovery
     return impact, harmed, recovery if recovery > SLOW else 0.0, *rest

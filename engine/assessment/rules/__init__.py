@@ -98,7 +98,7 @@ class Rule(ABC):
     is_only_of_store: ClassVar[bool] = False  # the assessment of an application does not look for it
 
     def is_tested_by(self, observation: Observation) -> bool:
-        """Returns whether a Clear under this fault rules the kind out. A milder fault closes only its own findings."""
+        """Returns whether this fault can rule out the whole kind of weakness, and not only its own findings."""
         return not self.provoked_by or any(map(observation.has, self.provoked_by))
 
     @abstractmethod
@@ -124,7 +124,7 @@ class Rule(ABC):
 
     @classmethod
     def leaves_no_error(cls, observation: Observation) -> bool:
-        """Returns whether the weakness is silent under this fault, so that no log explains it and only pings help."""
+        """Returns whether the weakness causes no logged error under this fault, so that no log can explain it."""
         return False
 
     @classmethod

@@ -63,8 +63,9 @@ class BackgroundStopped(Rule):
 
 
 def _stopped_loop(observation: Observation, service: str) -> Source | None:
-    """Returns the report of the thread whose end explains the missing work. None does if the process exited, or its calls
-    still fail.
+    """Returns the log entry of the ended thread that explains the missing work, or None.
+
+    An ended thread is not the cause if the process exited, or its calls still fail.
     """
     if any(is_abnormal(row) or not row.get("worker") for row in observation.crashes(service)):
         return None

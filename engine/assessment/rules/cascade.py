@@ -55,9 +55,7 @@ class Cascade(Rule):
 
 
 def _check_readers_under_lock(observation: Observation) -> Outcome | None:
-    """Finds read-only journeys that failed under a write lock. One that failed from its first pass on doesn't count,
-    since it may write all the same.
-    """
+    """Reports read-only journeys that failed under a write lock. One that failed at once may write after all."""
     readers = [
         j for j in observation.journeys if all(step.split()[0] in SAFE_METHODS for step in j.whole.steps)
     ]
@@ -91,7 +89,7 @@ def _is_saturated(observation: Observation, bystanders: list[Seen], failed: Seen
 
 
 def _never_calls(observation: Observation, journey: Seen, history: History) -> bool:
-    """Returns whether this journey never calls the dependency. Another one must, or a cache may hide all calls."""
+    """Returns whether the journey never calls the dependency, while another journey does."""
     if not observation.on_nodes and paths.in_background(observation.plan, observation.step.service):
         return False
     refused = {

@@ -107,7 +107,7 @@ def _exits_that_are_crashes(observation: Observation, service: str, history: His
 
 
 def stuck_workers(observation: Observation, service: str) -> list[Json]:
-    """Returns the exits of workers that a watchdog ended in a hang. That may need a moment after the rollback."""
+    """Returns the exits of worker processes that a watchdog killed during a hang, or just after it."""
     if not any(map(observation.has, Trait.SILENT | Trait.SILENCES_OPEN)):
         return []
     exits = [
@@ -134,9 +134,7 @@ def stuck_workers(observation: Observation, service: str) -> list[Json]:
 def lowered_harm(
     observation: Observation, exits: list[Json], *, is_down: bool, has_failed: bool
 ) -> int | None:
-    """Returns a lower harm for a crash that users hardly noticed, or None for the rule's own. Requests that need the
-    dependency would fail without a crash too.
-    """
+    """Returns a lower harm for a crash that users hardly noticed, or None to keep the rule's harm."""
     if is_down or not exits or _left_service_down(observation, exits):
         return None
     if has_failed and paths.is_optional(observation.plan, (exits[0]["service"], observation.dependency)):
@@ -147,7 +145,7 @@ def lowered_harm(
 
 
 def group_by_traceback(observation: Observation, exits: list[Json]) -> dict[str, list[Json]]:
-    """Groups the exits of one service by the end of their key. One without its own traceback joins the one before it.
+    """Groups a service's exits by their traceback's key suffix. An exit without one joins the previous group.
 
     A traceback that is more frequent than the exits is of an error that the process survived.
     """
@@ -194,7 +192,7 @@ def _stayed_down(row: Json, observation: Observation) -> bool:
 
 
 def _left_service_down(observation: Observation, exits: list[Json]) -> bool:
-    """Returns whether the service no longer worked after a child exited, as under nodemon, which starts no other."""
+    """Returns whether the service stopped working after a child process exited, as happens under nodemon."""
     service = exits[0]["service"]
     if not is_back(observation) or not all(row.get("worker") for row in exits):
         return False

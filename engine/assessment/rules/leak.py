@@ -90,9 +90,7 @@ def _connection_rows(observation: Observation, service: str) -> list[Json]:
 
 
 def _growths(observation: Observation, service: str) -> list[_Growth]:
-    """Returns the growth of connections to each peer, the largest first. A socket without a known peer may replace one
-    with a peer, and the other way round.
-    """
+    """Returns the growth of the service's connections to each peer, largest first, net of replaced sockets."""
     rows, growths = _connection_rows(observation, service), []
     for peer in dict.fromkeys(row["to"] for row in rows):
         own = [row for row in rows if row["to"] == peer]
@@ -111,8 +109,9 @@ def _dependency(observation: Observation, growth: _Growth) -> str | None:
 
 
 def _find_exhausted_pool(observation: Observation, service: str) -> Found | None:
-    """Returns a finding if journeys still fail because a pool is empty. Without the pool's error, only quick errors of
-    HTTP calls rule out a client that fails to reconnect.
+    """Returns a finding if journeys still fail because a connection pool is empty, or else None.
+
+    Unless the pool logged an error, only HTTP calls count: other clients may just fail to reconnect.
     """
     journeys = [j for j in unrecovered_journeys(observation) if observation.caller(j) == service]
     error = pools.quote_exhausted_pool(observation, service)
@@ -139,9 +138,7 @@ def _find_exhausted_pool(observation: Observation, service: str) -> Found | None
 
 
 def _find_growing_connections(observation: Observation, service: str, history: History) -> Iterator[Found]:
-    """Yields a finding for connections that grow with each error. It needs a second run, in which a pool that has reached
-    its size would grow no further.
-    """
+    """Yields a finding if connections grow with each error. A second run must show that no pool limits them."""
     for growth in _unexplained_growths(observation, service):
         alike = [(o, g) for o in history for g in _unexplained_growths(o, service) if g.peer == growth.peer]
         # After a restart, a pool grows to its size again. So both runs must be of the same processes.
@@ -160,7 +157,7 @@ def _find_growing_connections(observation: Observation, service: str, history: H
 
 
 def _is_collected(growth: _Growth, service: str, history: History) -> bool:
-    """Returns whether the sockets are dead, and the service closes such ones later, as a garbage collector does."""
+    """Returns whether the added sockets are dead, and the service is seen to garbage-collect dead sockets."""
     dead = (
         row
         for other in history

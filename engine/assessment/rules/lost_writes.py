@@ -116,7 +116,7 @@ class LostWrites(Rule):
 
 
 def _add_test_client_options(advice: _advice.Advice) -> _advice.Advice:
-    """Adds how the test clients get the advised options, without which they would lose writes again."""
+    """Adds to the advice how to give the test clients the advised options, so that a verification can pass."""
     options = [(each.option.rpartition(".")[2], each.proposed) for each in advice.changes if each.option]
     mapping = ", ".join(f"{name}: {value}" for name, value in options)
     query = "&".join(f"{name}={value}" for name, value in options)
@@ -132,8 +132,9 @@ def _add_full_disk_fix(found: Found, loss: losses.Loss) -> Found:
 
 
 def _why_unproven(observation: Observation) -> NotMeasured | None:
-    """Returns a gap if the partition blocked nothing or no other node was elected. A leader that comes back as the leader
-    still has the writes that its replicas lack.
+    """Returns NotMeasured if the partition blocked nothing, or no other node became the leader.
+
+    A leader that comes back as the leader still has the writes that its replicas lack.
     """
     if not observation.has(Trait.STOPS_REPLICATION):
         return None
@@ -147,7 +148,7 @@ def _why_unproven(observation: Observation) -> NotMeasured | None:
 
 
 def _store_setting_fix(observation: Observation, loss: losses.Loss) -> str:
-    """Returns the store's own remedy, or "" if all writes were lost after the kill: then a caller hid errors."""
+    """Returns advice on the store's settings, or "" for a cluster's crash or if a caller hid the errors."""
     delays = [mark.at - observation.fault.injected_at for wrong in loss.wrong for mark in wrong.marks]
     if min(delays) >= 0 and not (observation.has(Trait.HITS_LEADER) and max(delays) < IN_PROGRESS):
         return ""

@@ -65,7 +65,7 @@ class NeedlessPause(Rule):
 
 
 def _pause_of_store(observation: Observation, cluster: Cluster) -> float:
-    """Returns for how many seconds the observer could not write either. Otherwise only the clients were stuck."""
+    """Returns the seconds in which neither the clients nor an observer that tries every node could write."""
     clients = observation.result.application_clients
     direct = clients.direct.pause if clients and clients.direct else cluster.pause
     if not (direct and cluster.pause):

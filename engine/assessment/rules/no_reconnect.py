@@ -86,7 +86,7 @@ class NoReconnect(Rule):
 
     @classmethod
     def failed_request(cls, observation: Observation, journey: Seen) -> FailedRequest | None:
-        """Returns the request to quote, unless it met the dependency's start: that error is not the lasting one."""
+        """Returns the failed request to quote, or None if it failed while the dependency was still starting."""
         failure = super().failed_request(observation, journey)
         met_start = (
             failure and observation.end <= failure.at < back_at(observation) - logged_errors.STILL_FAILING
@@ -132,7 +132,7 @@ def _judge_lasting_failure(observation: Observation, history: History) -> Outcom
 
 
 def _describe_missing_calls(observation: Observation, journey: Seen) -> str:
-    """Returns a further sentence with its leading period, or ""."""
+    """Returns text to append to the finding if the caller made no more calls or none could be seen, or ""."""
     caller = observation.caller(journey)
     if breakers.makes_no_call(observation, journey):
         return f". Its requests made no more calls from {caller} to {observation.dependency}"

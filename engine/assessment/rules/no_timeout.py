@@ -118,7 +118,7 @@ def _has_timeout_elsewhere(observation: Observation, history: History, waited: f
 
 
 def _judge_locked_table(observation: Observation) -> Outcome:
-    """Judges a lock by the journeys alone, since no meter sees whether the caller gave up these calls."""
+    """Judges the timeout under a locked table by the journeys alone, since these calls can't be measured."""
     if all(journey.under.impact != FAILED for journey in observation.journeys):
         return NotMeasured(
             "Timeout: no request waited for the lock",
@@ -165,8 +165,9 @@ def _build_finding(observation: Observation, journeys: list[Seen], waited: float
 
 
 def _waits_for_call(observation: Observation, journey: Seen, waited: float) -> bool:
-    """Returns whether the journey waited for the hanging call. A caller that answers without closing its call has a
-    timeout, but a gateway before it may answer in its place.
+    """Returns whether the journey's requests were blocked by the hanging call.
+
+    A caller that answers while its call stays open has a timeout, unless a gateway answered in its place.
     """
     if 2 * (journey.under.longest or 0.0) > waited:
         return not (_gave_up(observation) and _may_have_queued(observation, journey, waited))
@@ -198,5 +199,5 @@ def _was_busy(observation: Observation) -> bool:
 
 
 def _gave_up(observation: Observation) -> bool:
-    """Returns whether the caller gave up some calls. The others may then only wait for the garbage collector."""
+    """Returns whether the caller gave up some calls. Those still open may only await garbage collection."""
     return bool(observation.calls and observation.calls.gave_up)

@@ -49,9 +49,7 @@ class PartialEffect(Rule):
 def _count_partial_passes(
     observation: Observation, journey: Seen, effect: EffectResult
 ) -> effect_rules.Wrong:
-    """Returns the half-done passes under this question. If there are more than a result lists, the journey's counts for
-    each fault give their number.
-    """
+    """Returns the journey's half-done passes under this question, and their number even if not all are listed."""
     faults = {
         under.fault: under.partial
         for under in journey.whole.faults

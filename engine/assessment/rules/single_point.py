@@ -92,7 +92,7 @@ def _finding_for_no_failover(observation: Observation, journeys: list[Seen]) -> 
 
 
 def _despite_election(observation: Observation) -> str:
-    """Returns a clause if another node became the leader during the fault."""
+    """Returns words such as `although another node was the leader after 3 s`, or "" without an election."""
     elections = (
         change.elected_at for change in observation.result.leader_changes if change.to != change.from_
     )
@@ -116,7 +116,7 @@ def _finding_for_frozen_leader(observation: Observation, journeys: list[Seen]) -
 
 
 def _judge_frozen_node(observation: Observation, hit: list[Seen]) -> Outcome:
-    """Judges a frozen node. The fault reaches its limit only if the journeys never do without the node."""
+    """Returns a finding if the journeys kept failing for as long as one of several nodes was frozen."""
     name, lasted = observation.dependency, text.seconds(observation.duration)
     is_waiting = any(2 * (j.under.longest or 0.0) > observation.duration for j in observation.journeys)
     if observation.cut_after is None or not (hit or is_waiting):
@@ -161,9 +161,7 @@ def _describe_staying_down(observation: Observation, journeys: list[Seen]) -> st
 
 
 def _failed_to_the_end(observation: Observation, journey: Seen) -> bool:
-    """Returns whether the journey failed until the rollback. Its share of failures can't tell, since a kill ends soon
-    after a failover.
-    """
+    """Returns whether the journey was still failing when the rollback began."""
     return observation.is_lasting(journey) and any(
         o.start < observation.end and (o.end is None or o.end > observation.end - LAST_PASSES)
         for o in journey.outages

@@ -95,7 +95,7 @@ class SlowFailover(Rule):
 
 
 def _key_suffix(observation: Observation) -> str:
-    """Returns the end of the key. Only a plan that deletes a pod has two findings to tell apart."""
+    """Returns the suffix that tells a slow pod deletion from a slow failover, or "" if no pod is deleted."""
     if observation.has(Trait.DELETES):
         return ":in-deletion"
     asked = (questions.get_question(name) for step in observation.plan.steps for name in step.asked)

@@ -76,8 +76,9 @@ def _add_key_suffix(suffix: str, outcome: Outcome) -> Outcome:
 
 
 def _gap_after_own_reset(observation: Observation, history: History) -> NotMeasured | None:
-    """Returns a gap if requests failed after chaosboard's own reset before the baseline. That is no proof, since a
-    delayed reconnect looks the same there.
+    """Suggests a further test if requests failed after chaosboard reset connections before the baseline.
+
+    That alone proves no stale connections, since a delayed reconnect looks the same.
     """
     load, call = observation.result.own_load, (observation.step.service, observation.dependency)
     asked = {(o.step.service, o.dependency) for o in history if o.question == CONFIRMING}
@@ -117,9 +118,7 @@ def _judge_reset_connections(observation: Observation) -> Outcome:
 
 
 def _find_background_failure(observation: Observation) -> Found | None:
-    """Returns a finding if a background call failed on a connection that requests share. A loop with its own connection
-    may fail once and reconnect, which harms no request.
-    """
+    """Returns a finding if a background call failed on a stale connection that user requests also use."""
     name = observation.dependency
     for caller in observation.step.callers:
         if paths.in_background(observation.plan, caller):  # a worker may have been in the middle of a job
@@ -157,7 +156,7 @@ def _emptied_pool(observation: Observation, errors: list[logged_errors.Source]) 
 
 
 def _used_up_connections(observation: Observation, errors: list[logged_errors.Source]) -> bool:
-    """Returns whether a call failed on each connection, although requests open none of their own.
+    """Returns whether background calls failed on all reset connections, which user requests share.
 
     An error without a frame of the application may be a pool's notice. A broker's client notices a reset as it listens.
     """
@@ -171,7 +170,7 @@ def _used_up_connections(observation: Observation, errors: list[logged_errors.So
 
 
 def _count_failed_checks(observation: Observation) -> int:
-    """Counts one for each outage of the probe with the most: a gateway's check may only repeat another."""
+    """Returns the most outages that any one health check had during the fault, except the dependency's own."""
     start, result = observation.fault.injected_at, observation.result
     probes = (
         p for p in result.probes if not p.journey and (p.service or result.target) != observation.dependency

@@ -60,9 +60,7 @@ def _fix(observation: Observation, caller: str) -> str:
 
 
 def _judge_refused_writes(observation: Observation) -> Iterator[Outcome]:
-    """Judges whether the caller replaced its read-only connections. The rollback resets them, so a caller that fails even
-    then has another weakness.
-    """
+    """Judges whether the caller replaced its read-only connections before the rollback reset them."""
     store = paths.service(observation.plan, observation.dependency)
     kept, still_open = observation.figure("kept"), observation.figure("open")
     failing = worst_first([journey for journey in observation.journeys if observation.is_lasting(journey)])
@@ -91,8 +89,9 @@ def _judge_refused_writes(observation: Observation) -> Iterator[Outcome]:
 
 
 def _judge_after_failover(observation: Observation, history: History) -> Iterator[Outcome]:
-    """Finds a caller whose writes stay on the old leader: it logs read-only errors, or has reconnected after other
-    faults.
+    """Yields a finding if a caller's writes stay on the old leader after a failover.
+
+    The evidence is a logged read-only error, or that the caller did reconnect after other faults.
     """
     is_meant, store = observation.has(Trait.DEMOTES), paths.service(observation.plan, observation.dependency)
     if not is_back(observation) or not (is_meant or store.nodes > 1):

@@ -90,9 +90,7 @@ def _judge_abandoned_start(observation: Observation, row: Json, history: History
 
 
 def _was_supervised(name: str, history: History) -> bool:
-    """Returns whether something restarted the service after a kill. That supervisor may have quit after a graceful exit
-    in an earlier step.
-    """
+    """Returns whether a supervisor restarted the service after a kill in any run. It may have quit since."""
     kills = (other for other in history if other.has(Trait.KILLS) and other.dependency == name)
     return any(end["back_at"] and end["back_at"] < other.end for other in kills for end in other.exits(name))
 

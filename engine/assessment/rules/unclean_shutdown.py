@@ -78,7 +78,7 @@ class UncleanShutdown(Rule):
 
 
 def _has_drained(row: Json) -> bool:
-    """Returns whether the node finished open requests. Pods that exit at once lose none only by chance."""
+    """Returns whether the node finished its open requests, or a pod lingered long enough to do so."""
     if "lingered" not in row:
         return bool(row.get("finished"))
     return bool(row["passes"]) and max(row["lingered"], default=0.0) >= MIN_LINGERED
@@ -127,9 +127,7 @@ def _find_cut_requests(observation: Observation, rows: list[Json]) -> Found | No
 
 
 def _find_lost_jobs(observation: Observation, rows: list[Json], history: History) -> Found | None:
-    """Returns a finding for jobs that the shutdown lost. Those that slow calls lose anyway, or that were sent while the
-    node was down, are only `lost-effect`.
-    """
+    """Returns a finding for jobs lost in the shutdown, unless slow calls or the downtime alone explain them."""
     name, loss = (
         observation.dependency,
         losses.losses_by_cause(observation, history).get(losses.Cause.DROPPED),

@@ -115,8 +115,9 @@ def _services_without_takeover(observation: Observation, spots: list[WeakSpot]) 
 def _explain_outage(
     observation: Observation, place: Place, harm: str, journeys: list[Seen], chart: str = ""
 ) -> Outcome:
-    """Returns the finding with its weak spots. Without one, only a fault that outlasted a failover and the RTO shows that
-    no other node takes over.
+    """Returns the finding for a lost zone or host, naming the services that had too many nodes there.
+
+    Without such a service, it returns NotMeasured if the fault was too short for a failover or the RTO.
     """
     spots, lasted = _weak_spots(observation, place), text.seconds(observation.duration)
     failovers = (service.failover for service in observation.plan.services)

@@ -40,7 +40,7 @@ def find_alert_problem(record: RunRecord) -> Finding | None:
 
 
 def why_not_gone(record: RunRecord, finding: Finding) -> str:
-    """Returns why this run doesn't close the alert finding, or "". It must see as much of the delivery."""
+    """Returns why this run doesn't close the alert finding, such as an unchecked delivery, or "" if it does."""
     limit, _, proofs = finding.limit.partition(PROVEN_BY)
     if why := failures.why_not_gone(record, replace(finding, limit=limit)):
         return why

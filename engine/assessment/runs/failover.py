@@ -24,7 +24,7 @@ GENERAL_FIX = "Check how soon the connections to {} leave a former leader, and r
 
 
 def find_outage_cause(record: RunRecord) -> Finding | None:
-    """Returns the main cause of an outage that missed a limit. Its key is the same for each experiment."""
+    """Returns a finding for the main cause of a failover's outage that missed a limit, or None."""
     result, store = record.result, record.service()
     if not (parts := outage.split_failover_outage(result)):
         return None
@@ -55,7 +55,7 @@ def find_outage_cause(record: RunRecord) -> Finding | None:
 
 
 def explains_limit(parts: OutageParts, rank: str) -> bool:
-    """Returns whether the outage accounts for a missed limit of this rank."""
+    """Returns whether the failover's outage explains a missed limit. `rank` names the kind of limit."""
     if rank == "not recovered":
         return not parts.is_over
     return rank == "new leader" or not failures.is_own_problem(rank)
@@ -86,7 +86,7 @@ def _service_to_blame(record: RunRecord, parts: OutageParts, delay: outage.Delay
 
 
 def is_gone(record: RunRecord, finding: Finding) -> bool:
-    """Returns whether the same failure has occurred again without this cause, whichever limit the run met."""
+    """Returns whether this run repeated the finding's failover without the delay that the finding is about."""
     result, store = record.result, record.service()
     if finding.label not in outage.TITLES or finding.dependency != store.name:
         return False

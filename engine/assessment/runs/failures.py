@@ -75,7 +75,7 @@ SHORTER_FAULT = "The run's fault was shorter than the fault that revealed the pr
 
 
 def missed_by_service(result: Result) -> list[Judgement]:
-    """Returns what failed the run, the worst first. After an error of chaosboard, only wrong data still counts."""
+    """Returns the service's failed expectations, worst first. After a chaosboard error, only wrong data counts."""
     if result.verdict is not Verdict.VIOLATED:
         return []
     is_sound = result.ending != "failed" and all(fault.state == "clean" for fault in result.faults)
@@ -132,7 +132,7 @@ def open_limits(result: Result) -> list[Judgement]:
 
 
 def is_own_problem(rank: str) -> bool:
-    """Returns whether a missed limit of this rank means more than that users were affected for a while."""
+    """Returns whether a missed limit of this kind is a problem in itself, such as a crash or split brain."""
     return BY_RANK.get(rank, SLOW) != SLOW
 
 
@@ -142,7 +142,7 @@ def key_of_problem(service: str, dependency: str, problem: str) -> str:
 
 
 def present_key(finding: Finding) -> str:
-    """Returns the key of a missed limit. Only the effect of a fault on users is told apart by its experiment."""
+    """Returns the finding's key. A missed limit that is a problem in itself has one key for all experiments."""
     own_titles = {title for title, _ in (*BY_RANK.values(), *BY_FATE.values())} - {SLOW[0]}
     if finding.kind != kinds.MISSED_LIMIT or finding.label not in own_titles:
         return finding.key
@@ -153,7 +153,7 @@ def present_key(finding: Finding) -> str:
 def find_missed_limit(
     record: RunRecord, known: Sequence[Finding], is_explained: Callable[[str], bool]
 ) -> Finding | None:
-    """Returns the worst missed limit that the `known` findings about data leave open. `is_explained` gets its rank."""
+    """Returns a finding for the worst missed limit that neither `known` nor `is_explained(rank)` covers."""
     result, target = record.result, record.service()
     limits = [each for each in open_limits(result) if not is_explained(rank_of(each))]
     if has_data_finding := any(each.effect for each in known):
@@ -226,7 +226,7 @@ def _only_waited(result: Result) -> bool:
 
 
 def why_milder(record: RunRecord, finding: Finding) -> str:
-    """Returns why the run tested less than the finding's faults, or "" if it had them for as long."""
+    """Returns why this run's faults were milder than those of the finding, or "" if they were not."""
     result = record.result
     tested = {fault.name for fault in result.faults if not fault.untested}
     if result.ending != "finished":
@@ -240,9 +240,7 @@ def why_milder(record: RunRecord, finding: Finding) -> str:
 
 
 def why_not_gone(record: RunRecord, finding: Finding) -> str:
-    """Returns why a run of the same experiment doesn't close the finding, or "" if it does. Data counts as sound even if
-    the run missed another limit.
-    """
+    """Returns why a later run of the same experiment doesn't close the finding, or "" if it does."""
     result = record.result
     if why := why_milder(record, finding):
         return why
@@ -346,7 +344,7 @@ def build_run_finding(
 
 
 def _trace_to_caller(finding: Finding, observation: Observation) -> Finding:
-    """Adds the service whose calls met the fault, with its evidence. A dead node is its own service's concern."""
+    """Blames the finding on the service whose calls met the fault, and adds its evidence and fix."""
     journey, name = sign.worst_first(observation.journeys)[0], observation.dependency
     is_failover = observation.has(Trait.ENDS_NODE) and observation.has_recovered
     caller = name if is_failover else observation.caller(journey)

@@ -20,7 +20,7 @@ from engine.records.verdict import Verdict
 
 
 def findings_of(record: RunRecord) -> list[Finding]:
-    """Returns a run's findings, the most harmful first. A failed run has one, unless chaosboard or a rollback failed.
+    """Returns a run's findings, the most harmful first. A failed run has some, unless chaosboard is to blame.
 
     A passed run has only the defects that a busy host can't cause.
     """
@@ -73,14 +73,14 @@ def _subject(finding: Finding) -> tuple[str, str]:
 
 
 def why_not_cleared(record: RunRecord, finding: Finding) -> str:
-    """Returns "" if this later run would have shown the finding, and did not. The finding may be an assessment's."""
+    """Returns why this later run doesn't close the finding of a run or an assessment, or "" if it does."""
     if why := why_leaked(record.result) or sameness.why_different(record, finding):
         return why
     return next(filter(None, (_why_case_stays(record, case) for case in finding.split_by_case())), "")
 
 
 def _why_case_stays(record: RunRecord, finding: Finding) -> str:
-    """Returns why this run doesn't clear the finding for one of the faults that showed it, or "" if it does."""
+    """Returns why this run doesn't close the finding for one of the faults that showed it, or "" if it does."""
     is_repeat = finding.experiment == record.experiment_id
     if is_repeat and finding.kind in alerts.KINDS:
         return alerts.why_not_gone(record, finding)

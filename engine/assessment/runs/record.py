@@ -87,6 +87,7 @@ class RunRecord:
         return tuple(steps.values())
 
     def _step(self, number: int, fault: Fault) -> Step | None:
+        """Returns the assessment step that the experiment's fault `number` amounts to, or None."""
         planned, hit = self.experiment.faults[number], self.service(fault.service)
         timing = {"for": format_duration(planned.duration)} | (
             {"until": planned.until.text()} if planned.until else {}

@@ -18,7 +18,7 @@ OTHER_SETTINGS = "The experiment's faults have changed. Restore them, or accept 
 
 
 def add_faults_to_repeat(finding: Finding, record: RunRecord) -> Finding:
-    """Adds what a later run must repeat. The rules have already named the role for a finding with a step."""
+    """Records in the finding which fault settings and node role a later run must repeat to close it."""
     finding = replace(
         finding,
         ends_early=any(step.until for step in record.experiment.faults),
@@ -32,7 +32,7 @@ def add_faults_to_repeat(finding: Finding, record: RunRecord) -> Finding:
 
 
 def why_different(record: RunRecord, finding: Finding) -> str:
-    """Returns "" unless the finding's experiment has run with other faults, or on a node with another role."""
+    """Returns how this run of the finding's experiment differs in its faults or the node's role, or ""."""
     if finding.experiment != record.experiment_id:
         return ""
     if Counter(finding.fault_checksums) - Counter(_checksums(record)):
@@ -56,9 +56,7 @@ def _roles(record: RunRecord, fault: Fault) -> tuple[str, ...]:
 
 
 def _checksums(record: RunRecord) -> list[str]:
-    """Returns a checksum of each fault's settings, without times, which may grow, and without names. Which single node a
-    fault hits is a matter of its role.
-    """
+    """Returns a checksum of each fault's settings, leaving out durations, names and the choice of one node."""
     checksums = []
     for step in record.experiment.faults:
         service = record.service(step.service)

@@ -34,7 +34,7 @@ def situation_of(finding: Finding, record: RunRecord) -> str:
 
 
 def _is_close_to_limit(finding: Finding, record: RunRecord) -> bool:
-    """Returns whether users recovered about as fast as the finding's limit demands. Times vary between runs."""
+    """Returns whether the users' recovery time was so near the finding's limit that chance may decide."""
     expect, recovery = record.experiment.expect, record.result.user_recovery
     times = {
         RECOVER: (recovery.time_to_recover_from_injected, record.experiment.limits.rto),
@@ -124,7 +124,7 @@ def recreate_situation(experiment: Experiment, finding: Finding, *, may_move: bo
 
 
 def passed_trial(record: RunRecord, finding: Finding) -> Trial:
-    """Returns the trial for a run that did not show the finding. Only faults like the finding's count."""
+    """Counts how often a run that did not show the finding met the timing that the finding depends on."""
     result = record.result
     if finding.situation == situations.MARGIN:
         return Trial(record.run, met=int(not _is_close_to_limit(finding, record)))

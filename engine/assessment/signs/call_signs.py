@@ -16,7 +16,7 @@ FIRST_CALL = 1.0  # seconds of a fault before the first call meets it, beyond th
 
 
 def read_timeout(observation: Observation) -> float | None:
-    """Returns the caller's measured read timeout. Results of format 3 have one for connecting and reading."""
+    """Returns the caller's measured read timeout in seconds, or None. Format 3 has only a combined timeout."""
     if not (calls := observation.calls):
         return None
     return calls.read_timeout or (None if calls.connect_timeout else calls.gave_up_after)
@@ -97,7 +97,7 @@ def why_no_wait_is_known(seen: Observation) -> str:
 
 
 def calls_of(seen: Observation, journey: Seen) -> CallsOfJourney | None:
-    """Returns the journey's calls, or None if it doesn't wait for the caller and only coincides with them."""
+    """Returns the journey's calls to the dependency, or None if the journey does not wait for the caller."""
     if not seen.calls or seen.chain(journey) is None or paths.in_background(seen.plan, seen.step.service):
         return None
     return next((own for own in seen.calls.journeys if own.journey == journey.name), None)

@@ -72,7 +72,7 @@ def outage_under(observation: Observation) -> Outage:
 
 
 def _wait_for_work(backlog: Backlog, of_run: Recovery) -> Outage:
-    """Returns a backlog as an outage. If the run's recovery ended with it, it includes the errors before."""
+    """Converts a backlog of work to an outage. If it ended the run's recovery, earlier errors count too."""
     is_last = of_run.work in ENDS_WITH_BACKLOG and of_run.recovered_at == backlog.end
     seconds = of_run.time_to_recover_from_injected if is_last else backlog.excess
     return Outage(seconds, backlog.after_rollback, is_lower_bound=backlog.is_lower_bound)

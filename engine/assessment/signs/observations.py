@@ -83,7 +83,7 @@ class Observation:
 
     @property
     def hit_nothing(self) -> bool:
-        """Returns whether the caller had no open connection, or made no lookup, for a fault that allows that."""
+        """Returns whether the fault found nothing to hit, such as an open connection or a DNS lookup."""
         return self.fault.hit_nothing
 
     def has(self, trait: Trait) -> bool:
@@ -117,14 +117,14 @@ class Observation:
 
     @cached_property
     def again(self) -> str:
-        """Returns the key of the step that asks only this question. For a held call, that is its arrow's hang."""
+        """Returns the key of the step that asks this question again. A held call is repeated as `hanging`."""
         if self.has(Trait.HOLDS_ONE_CALL):
             return f"{self.step.key}{PART}{HANGING}"
         return self.step.only([self.question]).key
 
     @property
     def subject(self) -> tuple[str, ...]:
-        """Returns what a later run must have in common with this one to replace it."""
+        """Returns a key for what was tested. A later observation with the same key replaces this one."""
         return (self.again, self.step.service, self.dependency) if self.part else (self.again,)
 
     @property
@@ -186,7 +186,7 @@ class Observation:
 
     @property
     def needed(self) -> float:
-        """Returns the planned seconds of the fault with all its pulses, or fewer if it had its answer sooner."""
+        """Returns the fault's planned seconds, or its actual ones if an `until` condition ended it sooner."""
         if self.part or self.step.writes_data:
             return 0.0
         limit = units.parse(self._planned_fault["for"], "duration")
@@ -265,6 +265,7 @@ class Observation:
         return [row for row in self._rows("events", service) if "reason" in row]
 
     def _rows(self, collector: str, service: str) -> list[Json]:
+        """Returns a collector's rows about the service, from this fault's injection until the next fault."""
         start = self.fault.injected_at
         end = min((f.injected_at for f in self.result.faults if f.injected_at > start), default=math.inf)
         rows = self.result.measurements.get(collector, ())
@@ -342,7 +343,7 @@ def _is_passed_check(step: Step, tried: Try) -> bool:
 
 
 def _observe_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
-    """Yields a run's observations, up to a fault without a recovery: later ones would be blamed for it."""
+    """Yields a run's observations, and stops after a fault from which the journeys did not recover."""
     if tried.result.own_load:
         plan = pace.plan_at_run_load(plan, tried.result)
         step = plan.step(step.key)
@@ -381,7 +382,7 @@ def _observe_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
 
 
 def _main_fault(step: Step, result: Result) -> Fault:
-    """Returns the fault that stands for a run on a store. One on its coordinator may only prepare that."""
+    """Returns the main fault of a run on a store. A fault on its coordinator may be only a preparation."""
     faults = [fault for fault in result.faults if not fault.service] or result.faults or [NO_FAULT]
     return faults[-1] if Trait.REPEATS_FAILOVER in questions.get_question(step.asked[0]).traits else faults[0]
 

@@ -105,7 +105,7 @@ def _split_causes_from_symptoms(
 
 
 def _join_crashes(causes: dict[str, list[Sign]], covered: dict[str, list[str]]) -> None:
-    """Merges each finding with a vague key, such as a crash without a traceback, into one that it may be."""
+    """Merges each finding with a vague key, such as a crash without a traceback, into a matching exact one."""
     for vague in [
         key for end in ("", key_suffixes.LIBRARY) for key in causes if key_suffixes.suffix_of_key(key) == end
     ]:
@@ -118,7 +118,7 @@ def _join_crashes(causes: dict[str, list[Sign]], covered: dict[str, list[str]]) 
 
 
 def _fault_identity(observation: Observation) -> tuple[str, str]:
-    """Returns what identifies the fault. All hangs of a step count as one, wherever in a call they begin."""
+    """Returns the step and question that identify the fault. All hangs of one step count as the same fault."""
     is_hang = observation.has(Trait.SILENT) or observation.has(Trait.SILENCES_OPEN)
     return observation.step.whole, "" if is_hang else observation.question
 
@@ -150,9 +150,7 @@ def other_cases(shown: Finding, every: Sequence[Finding]) -> tuple[Case, ...]:
 
 
 def _has_own_case(finding: Finding) -> bool:
-    """Returns whether the finding's own fault must pass to close it. Single calls have `shown_by` instead, any hang
-    proves a timeout, and any fault shows an application's risk.
-    """
+    """Returns whether only the finding's own fault can close it, and not any fault of a similar kind."""
     question = questions.get_question(finding.question)
     if finding.call or finding.is_about(About.TIMEOUT) or (finding.is_risk and not question.of_cluster):
         return False

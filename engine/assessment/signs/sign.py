@@ -21,9 +21,9 @@ class Sign(NamedTuple):
 
 
 def finding_key(kind: str, service: str, dependency: str, *, is_in_doubt: bool = False) -> str:
-    """Returns a finding's key, which names only what stays the same whichever fault shows the weakness.
+    """Returns a finding's key, which is the same whichever fault shows the weakness.
 
-    The risk of a call in doubt has a key of its own, so that it neither hides a defect nor keeps one open.
+    `is_in_doubt` gives a call's risk a key of its own, so that it neither hides a defect nor keeps one open.
     """
     parts = {"service": service, "dependency": dependency}
     identity = ":".join(parts[name] for name in rules.get_rule(kind).identity)

@@ -26,7 +26,7 @@ RECOVERY = 5.0  # seconds that a run usually needs after its fault
 
 
 def plan_load_steps(planned: Sequence[Step], journeys: Sequence[Journey]) -> tuple[Step, ...]:
-    """Returns a step at each load for each step that makes a dependency hang. Half steps count no duration."""
+    """Returns a copy of each hanging step for each load. Loads between two doublings add no planned time."""
     rate = sum(journey.rate for journey in journeys)
     factors = [
         f
@@ -81,7 +81,7 @@ def _ladders(plan: Plan) -> Iterator[list[Step]]:
 
 
 def next_step(plan: Plan, tries: Sequence[Try]) -> Step | None:
-    """Returns the search's next step, or None. A service that has tipped over is spared its other stalls."""
+    """Returns the next step of the search for the tipping point, or None. It skips services that tipped over."""
     every, tried = list_observations(plan, tries), {each.step for each in tries}
     tipped: set[str] = set()
     for ladder in _ladders(plan):

@@ -50,7 +50,7 @@ class Timeouts:
         ]
 
     def waits(self, step: Step, question: str) -> bool:
-        """Returns whether a silent fault must wait, since each caller lacks a timeout and it could show only that."""
+        """Returns whether to postpone a fault that makes calls hang, since no caller has a timeout yet."""
         is_silent = get_question(question).traits & (Trait.SILENT | Trait.SILENCES_OPEN)
         if not is_silent or steps.is_timeouts_step(step) or not step.callers:
             return False

@@ -78,7 +78,7 @@ def _blocks_worker(plan: Plan, call: HeldCall, waiting: list[HeldCall]) -> bool:
 
 
 def _has_caused_exit(call: HeldCall, of_caller: list[HeldCall], result: Result) -> bool:
-    """Returns whether only this call can have made its caller crash. Of several, `hanging` will tell."""
+    """Returns whether this held call is the only one that can have made its caller crash."""
     exits = (row for row in result.measurements.get("exits", ()) if row["service"] == call.caller)
     died = [each for each in of_caller if each.calls.died]
     return any(map(rows.is_crash, exits)) and [call] == (died or [e for e in of_caller if e.calls.gave_up])

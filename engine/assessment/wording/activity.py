@@ -22,9 +22,9 @@ _OF_FAULTS = {
 
 
 def activity(kind: str, data: Json, active: Sequence[str] = ()) -> str:
-    """Returns what begins with an event of the run, or "" if the event changes nothing.
+    """Returns the status text for an event of the run, or "" if the event changes nothing.
 
-    `active` are the lines of the faults that are active after it.
+    `active` describes the faults that are active after the event.
     """
     if kind == "fault" and data["state"] in ("active", "clean") and active:
         more = f" ({len(active)} faults are active)" if len(active) > 1 else ""

@@ -45,7 +45,7 @@ def group_by_remedy(rows: Iterable[NotTested]) -> list[Gaps]:
 
 
 def budget_lines(budget: float | None) -> list[str]:
-    """Says what an assessment with --changed covers. Other assessments have no budget."""
+    """Returns a line on what an assessment with --changed covers, or [] for any other assessment."""
     if budget is None:
         return []
     if not budget:

@@ -14,14 +14,14 @@ def habit_kinds() -> list[str]:
 
 
 def habit_of(finding: Finding) -> tuple[object, ...]:
-    """Returns a value that is equal for findings shown as one. A new call stays apart from the baseline's."""
+    """Returns a key that is equal for findings shown as one: the same mistake of a service on several calls."""
     if rules.get_rule(finding.kind).is_habit and not finding.is_risk:
         return finding.kind, finding.service, finding.new
     return (finding.key, finding.kind, finding.service, finding.dependency)
 
 
 def by_habit(items: Iterable[T], habit: Callable[[T], object]) -> list[list[T]]:
-    """Groups the items by their `habit`. Each group stands where its first item stood."""
+    """Groups the items by the key `habit(item)`, in the order of their first occurrence."""
     groups: dict[object, list[T]] = {}
     for item in items:
         groups.setdefault(habit(item), []).append(item)

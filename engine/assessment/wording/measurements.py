@@ -39,7 +39,7 @@ def call_figures(cell: Cell) -> Iterator[str]:
 
 
 def recovery_figures(cell: Cell) -> Iterator[str]:
-    """Yields the failover time, and the recovery time from the injection, which reports up to 0.2.0 lack."""
+    """Yields phrases for the cell's failover and recovery times, such as `failover in 3 s`."""
     if cell.failover:
         yield f"failover in {text.seconds(cell.failover)}"
     if not cell.recovered:

@@ -38,7 +38,7 @@ def _steps_until(steps: Sequence[Step], end: int) -> list[Step]:
 
 
 def _shortest_window(spec: Spec, whole: Core, calls: Sequence[Call], deadline: float) -> Core:
-    """Returns the first window of the last 1, 2, 4 … sure steps that no start state can linearize."""
+    """Returns the last 1, 2, 4 … answered steps, once no start state explains them, or else `whole`."""
     sure = sorted((step for step in whole.steps if not step.optional), key=lambda step: step.end)
     size = 1
     while size < len(sure) and time.monotonic() < deadline:

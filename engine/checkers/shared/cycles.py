@@ -94,7 +94,7 @@ class _CycleSearch:
         return min(candidates, key=len)
 
     def all(self) -> Iterator[NamedCycle]:
-        """Yields the cycles of each anomaly, known by its first edge and the kinds that lead back."""
+        """Yields the cycles of each anomaly, which is defined by the kinds of edges in its cycle."""
         seen: set[frozenset[int]] = set()
         every_edge = np.ones(len(self.kind), bool)
         for suffix, allowed in (("", self.kind != TIME), (" in real time", every_edge)):
@@ -110,7 +110,7 @@ class _CycleSearch:
                 yield from self._find_named_cycles(name, suffix, first_kind, paths, seen)
 
     def _paths(self, allowed: Bools, with_first: Bools | None = None) -> "_Paths":
-        """Returns the paths of `allowed` edges. `with_first` adds a cycle's first edge of another kind."""
+        """Returns the paths over `allowed` edges. `with_first` also marks edges that may open a cycle."""
         edges = np.flatnonzero(allowed)
         cycle_edges = np.flatnonzero(allowed if with_first is None else with_first)
         component = components(len(self.original), self.source[cycle_edges], self.target[cycle_edges])

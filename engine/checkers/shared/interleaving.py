@@ -115,7 +115,7 @@ class _Walk:
         return self._spec.step(state, self._steps[i].call) is not ILLEGAL
 
     def take(self, i: int) -> Taken:
-        """Appends a step for which `can_take` is true."""
+        """Appends step `i` to the order, which `can_take` must allow. Returns what `undo` needs."""
         state = self._state(i)
         after = self._spec.step(state, self._steps[i].call)
         assert after is not ILLEGAL
@@ -139,7 +139,7 @@ class _Walk:
             self._readers[self._key[i], expected[0]] -= by
 
     def take_reads(self) -> list[Taken]:
-        """Takes all reads that are legal now: they change nothing, so no order is lost."""
+        """Appends all reads that are legal now. They change nothing, so this rules out no order."""
         taken: list[Taken] = []
         for process in self._processes.values():
             while (i := process.next_step) >= 0 and self._only_reads[i] and self.can_take(i):
@@ -147,7 +147,7 @@ class _Walk:
         return taken
 
     def choices(self) -> Iterator[int]:
-        """Returns the changes that may come next: sure ones by their end, then one pending step per call."""
+        """Returns the writes that may come next: answered ones by their end, then unanswered ones."""
         upcoming = [process.next_step for process in self._processes.values()]
         changes = [i for i in upcoming if i >= 0 and not self._only_reads[i]]
         changes.sort(key=lambda i: self._steps[i].end)

@@ -50,7 +50,6 @@ MAX_SEARCHED = 2_000  # transactions of which every order is tried, where any tw
 
 
 def levels_forbidding(kind: str) -> list[str]:
-    """Returns the isolation levels that forbid this kind of anomaly."""
     return [level for level, kinds in FORBIDS.items() if kind in kinds]
 
 
@@ -80,7 +79,7 @@ class Analysis:
         self.deadline = math.inf  # of searches, in time.monotonic()
 
     def note(self, kind: str, places: Ints, explain: Callable[[int], Explanation]) -> None:
-        """Adds an anomaly for each of the first MAX_FINDINGS numbers in `places`."""
+        """Records an anomaly for each of the first MAX_FINDINGS `places`, as `explain` describes it."""
         for i in places[:MAX_FINDINGS].tolist():
             why, rows, key = explain(i)
             self.anomalies.append(Anomaly(kind, why, rows, self.t.keys.values[key]))
@@ -204,7 +203,7 @@ class Transactional(Checker):
     def _search(
         self, history: History, t: Transactions, number: str, besides: str, deadline: float
     ) -> Judgement:
-        """Looks for a serial order, where the order of the versions is not known."""
+        """Judges the history by searching for a serial order, since the order of versions is unknown."""
         spec = self._spec()
         size = int(np.count_nonzero(t.outcome != Outcome.FAIL))
         memory = size * (min(size, len(t.keys)) if self.level == "strict-serializable" else size)

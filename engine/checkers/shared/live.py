@@ -94,7 +94,7 @@ class Registers(OnlineChecker):
 
 
 def _drop_old_values(register: _Register, oldest: int) -> None:
-    """Moves the horizon to the latest begin of a write that ended before `oldest`."""
+    """Forgets the values that were overwritten before `oldest`, so that no later read may see them."""
     before = register.horizon
     while register.ended_writes and register.ended_writes[0][0] < oldest:
         _, index, start = heapq.heappop(register.ended_writes)

@@ -44,10 +44,9 @@ def candidate_order(steps: Sequence[Step]) -> list[int] | None:
 
 
 def _clusters(steps: Sequence[Step]) -> tuple[Ints, Ints] | None:
-    """Returns the number of each step's value, and for each value that of the one its cas expected.
+    """Numbers the values. Returns each step's value, and for each value the one that its cas replaced, or -1.
 
-    Number 0 is the initial value. The second array is -1 where no cas wrote the value. None for other operations,
-    and where a value is written twice.
+    Number 0 is the initial value. Returns None for other operations, or if a value is written twice.
     """
     numbers: dict[object, int] = {None: 0}
     written: set[object] = set()
@@ -90,7 +89,9 @@ def _ranks(steps: Sequence[Step]) -> tuple[Ints, Ints]:
 
 
 def _moments(first_end: Ints, last_start: Ints) -> Ints:
-    """Returns when each block takes effect: a forward one at its first end, a backward one once no forward one lasts."""
+    """Returns when each block of operations takes effect: a forward zone at its first end, a backward one outside all
+    forward ones.
+    """
     is_forward = first_end < last_start
     forward = np.flatnonzero(is_forward)
     forward = forward[np.argsort(first_end[forward])]

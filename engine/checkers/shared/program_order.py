@@ -187,7 +187,7 @@ class ProgramOrder:
         return place if self.add_write_order(place) else None
 
     def add_write_order(self, hint: Ints) -> bool:
-        """Orders the writes of each key by `hint`; if that makes a cycle, removes the edges again and gives False."""
+        """Adds edges that order each key's writes by `hint`. On a cycle, undoes that and returns False."""
         c, graph = self.c, self.graph
         mark = graph.mark()
         writes = self.writes[np.lexsort((hint[self.writes], c.key[self.writes]))]

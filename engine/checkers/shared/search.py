@@ -100,7 +100,7 @@ class _Search:
         return len(events), state, done, used, order
 
     def _is_new(self, place: int, state: int, done: int, used: int) -> bool:
-        """Records the configuration, and returns False if it was visited with these or more optional steps left."""
+        """Records a search state. Returns False if it was reached before with no more optional steps used."""
         self._furthest = max(self._furthest, place)
         visited = self._visited.setdefault((place, state, done), [])
         if any(other & used == other for other in visited):

@@ -213,7 +213,7 @@ class _Builder:
 
 
 def _add_lists(t: Transactions, lists: list[Any], lengths: Ints) -> None:
-    """Fills in the columns of lists. Most lists are prefixes of longer ones, and only the others need their elements."""
+    """Stores the lists that were read in `t`. For a prefix of its key's longest, the length is enough."""
     reads = np.flatnonzero(~t.write)
     t.length[reads] = lengths
     is_longest = _find_longest(t, reads)
@@ -232,7 +232,7 @@ def _add_lists(t: Transactions, lists: list[Any], lengths: Ints) -> None:
 
 
 def _find_longest(t: Transactions, reads: Ints) -> Bools:
-    """Fills in `longest`, the first of the longest lists of each key; tells for each read whether it is that one."""
+    """Sets `t.longest` to each key's first longest read, and returns a mask of those reads."""
     key = t.key[reads]
     length = t.length[reads]
     max_length = np.full(len(t.keys), -1, np.int64)

@@ -20,7 +20,7 @@ class WrongAnswer(NamedTuple):
 
 
 def wrong_answer(spec: Spec, core: Core) -> WrongAnswer | None:
-    """Returns a core's last read and the states it could have seen, or None without a read or if too large."""
+    """Returns a counterexample's last read and what it could have seen. None if too large or no read."""
     reads = [step for step in core.steps if not step.optional and spec.only_reads(step.call)]
     if not reads or len(core.steps) > MAX_STEPS:
         return None

@@ -67,7 +67,7 @@ class _ZoneCheck:
         self.block_of: Ints | None = None  # by cluster, where there are cas operations
 
     def _index_writers(self) -> None:
-        """Builds the lookup of `_cluster_of`: an array by value, or sorted pairs if keys share values."""
+        """Builds the index with which `_cluster_of` finds the write of a value."""
         self.values_are_shared = len(self.new) > 0 and bool(np.bincount(self.new).max() > 1)
         if self.values_are_shared:
             pairs = self.c.key[self.rows] * len(self.c.values) + self.new

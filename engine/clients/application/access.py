@@ -29,7 +29,7 @@ class Access(NamedTuple):
     url: Route | None = None  # the application's URL if it can't follow a failover. One more client uses it
 
     def with_own_client(self) -> "Access":
-        """Returns the access with chaosboard's own client, which replaces a library that can't connect."""
+        """Returns a copy that uses chaosboard's own client, for when the library can't connect."""
         own = Library(self.library.service)
         return Access(own, self.route if self.route.source is Source.ENTRY else own.usual_route())
 
@@ -59,7 +59,7 @@ class Access(NamedTuple):
 
     @property
     def note(self) -> str:
-        """Tells why the test clients don't use the application's URL; "" if they do."""
+        """Returns a note on why the test clients don't use the application's URL, or "" if they do."""
         if not self.url:
             return ""
         why = self.library.why_not_following(self.url)

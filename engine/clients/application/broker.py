@@ -21,7 +21,7 @@ class Timeout(NamedTuple):
     sentence: str
 
     def advice(self, route: Route) -> str:
-        """Returns the advice to set this timeout, or "" if the route has one as short. 0 means no timeout."""
+        """Returns the advice to set this timeout, or "" if the URL already sets one that is as short."""
         if 0 < float(route.connection.url_options.get(self.option, 0)) <= self.value:
             return ""
         return self.sentence.format(f"`{self.option}={self.value:g}`")

@@ -31,7 +31,7 @@ class Library:
         """Asks the running servers what the other methods need to know. It raises nothing if they don't answer."""
 
     def name_on(self, route: Route) -> str:
-        """Returns the name of what makes the writes on this route."""
+        """Returns the name of the client library that writes on this route."""
         return self.name
 
     def url_route(self, hosts: Sequence[str]) -> Route:

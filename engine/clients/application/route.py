@@ -26,7 +26,7 @@ class Route:
     sentinels: Connection | None = None  # the Sentinels' own login, and the name of the primary
 
     def rotate(self, number: int) -> "Route":
-        """Returns the route of the client `number`, so that each address is the first one in turn."""
+        """Returns the route with its addresses rotated, so that each client starts at another one."""
         first = number % len(self.addresses)
         return replace(self, addresses=self.addresses[first:] + self.addresses[:first])
 
@@ -47,6 +47,6 @@ def node_at(service: Target, address: str) -> Node | None:
 
 
 def name_at(service: Target, address: str) -> str:
-    """Returns what `Session.asked` should be after an answer from this address."""
+    """Returns the name of the node at this address, or the address if no node has it."""
     node = node_at(service, address)
     return node.name if node else address

@@ -34,7 +34,7 @@ def needs_requests(kind: str) -> bool:
 
 
 def lacks_requests(service: Target) -> bool:
-    """Returns whether the service needs data requests and has none. Writes to it would be guesses."""
+    """Returns whether the service must be configured with its write and read requests, but is not."""
     return needs_requests(service.kind) and not service.connection.requests
 
 

@@ -86,7 +86,7 @@ class HttpDataset(Dataset):
         return _Session(self, [Operations(own.node, local, self.keys)], Place(1, 0, "pinned"), last=True)
 
     def _can_update(self) -> bool:
-        """Returns False for a service with its own sets, which may have no requests for single keys."""
+        """Returns whether single keys can be written. A service with its own sets may not allow it."""
         return not self.has_own_sets
 
     def _reads_each_key(self) -> bool:
@@ -202,7 +202,7 @@ class _Session(Session):
         return found
 
     async def _read_each(self, node: Operations, elements: set[int]) -> list[int]:
-        """Returns the elements whose keys exist. After a timeout, the last read continues where it stopped."""
+        """Returns the elements whose keys exist. The final read resumes where a timeout stopped it."""
         present = self._present if self.last else {}
 
         async def read(element: int) -> None:

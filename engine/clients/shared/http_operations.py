@@ -45,7 +45,7 @@ class Keys:
         return f"{self.prefix}-{name}".replace("/", "-")
 
     def without_names(self, text: str) -> str:
-        """Returns the text without the keys that it names."""
+        """Returns the text with all of the run's keys removed."""
         return re.sub(re.escape(self.key("")) + r"[\w-]*", "", text)
 
     def is_absent(self, key: str, response: Response) -> bool:
@@ -241,7 +241,7 @@ class Operations:
 
 
 async def for_each(items: Iterable[T], act: Callable[[T], Awaitable[None]]) -> None:
-    """Works on PARALLEL items at a time, and stops at the first error."""
+    """Awaits `act` for each item, PARALLEL at a time, and stops at the first error."""
     waiting = iter(items)
 
     async def work() -> None:
@@ -273,6 +273,6 @@ def _parse_if_integer(value: Any) -> Any:
 
 
 def _shape(body: bytes) -> object:
-    """Returns what responses of one kind have in common, whatever key or time they name."""
+    """Returns a body's form, such as its JSON field names, to compare it without keys and times."""
     data = json_path.parse(body)
     return set(data) if isinstance(data, dict) else (type(data), body.strip()[:1] == b"<", not body.strip())

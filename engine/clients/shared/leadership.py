@@ -35,7 +35,7 @@ class Leadership:
     _succession: list[str] = field(default_factory=list)  # in the order in which they first led
 
     def likely(self, answers: Answers) -> str:
-        """Records the claims, and returns the node with the strongest one. Of equal claims the first wins."""
+        """Records who claims to lead, and returns the strongest claimant. Raises Failed if none does."""
         self._last |= {name: claim for name, claim in answers.items() if isinstance(claim, Claim)}
         claims = claimants(answers)
         if not claims:
@@ -95,5 +95,5 @@ def _strength(claim: Claim) -> tuple[int, bool]:
 
 
 def _beats(claim: Claim, silent: Claim) -> bool:
-    """Returns whether a claim to lead holds, whatever the silent node last claimed."""
+    """Returns whether `claim` to be the leader outweighs the last claim of a now silent node."""
     return claim.followed or claim.term > silent.term or (bool(claim.store) and claim.store == silent.store)

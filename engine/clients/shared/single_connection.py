@@ -44,7 +44,7 @@ class SingleConnection(Session, Generic[C]):
 
     @abstractmethod
     async def connect(self, node: Node) -> C:
-        """Begins to connect."""
+        """Starts a connection to the node. `is_ready` waits until it is established."""
 
     @abstractmethod
     async def is_ready(self, connection: C) -> bool:

@@ -57,7 +57,7 @@ class VersionedKeys(Session):
         return Answer(call.value, await self.put(str(call.key), call.value))
 
     async def do_cas(self, call: Call) -> Answer:
-        """Reports a mismatch if it read another value, but only a failure if the key changed after the read."""
+        """Performs a compare-and-set. Only reading another value counts as a mismatch, not a lost race."""
         old, new = call.value
         entry = await self.get(str(call.key), latest=True)
         if entry.value != old:

@@ -88,7 +88,7 @@ def volatility_of(service: Target, *, live: bool = True) -> Volatility:
 
 
 def containers(service: Target) -> tuple[str, list[str]]:
-    """Returns the noun for what `like` names, and the existing names. Both are empty if the kind has none."""
+    """Returns what the store holds, such as "topic", and their names. Both are empty if it has none."""
     noun = ""
     try:
         reader = _reader_of(service, "")

@@ -73,11 +73,11 @@ class Reader(Generic[T]):
         return Volatile.NONE, ""
 
     def without_files(self, answers: Mapping[str, T]) -> Volatile:
-        """Returns whose end destroys data if that node comes back empty."""
+        """Returns which nodes destroy data if they end and come back with an empty disk."""
         return Volatile.ANY_NODE
 
     def unread(self, answers: Collection[str], what: str) -> str:
-        """Returns a sentence if a node is not among those that answered. `what` completes "whether db …"."""
+        """Returns "Can't check whether SERVICE `what`" and why if a node did not answer, or else ""."""
         silent = [node.name for node in self.service.nodes if node.name not in answers]
         if not silent:
             return ""
@@ -96,7 +96,7 @@ class Reader(Generic[T]):
         return value
 
     def asked(self, *names: str) -> Json:
-        """Returns those of these options that the URL has, with numbers and switches as such."""
+        """Returns the URL's values for these options, with numbers and booleans parsed."""
         given = {name: self.url[name].lower() for name in names if name in self.url}
         switches = {"true": True, "false": False}
         return {
@@ -113,7 +113,7 @@ class Reader(Generic[T]):
         return BadInput([Problem("like", f"{self.service.name} has no {self.noun} {self.like}. {remedy}")])
 
     def as_like_has(self, settings: str) -> str:
-        """Notes that `like` was copied, and returns the words for that."""
+        """Notes that the settings of an existing topic or queue were copied, and returns words for it."""
         self.has_copied = True
         return f"{settings}, as the {self.noun} {self.like} has"
 
@@ -123,6 +123,6 @@ def first(answers: Mapping[str, T]) -> T | None:
 
 
 def words_of(from_url: list[str], *others: str) -> str:
-    """Joins what the URL asks for, and the other parts that are not empty, into one phrase."""
+    """Joins phrases into one, and marks those in `from_url` with "as the URL says"."""
     asked = f"{join(from_url)}, {FROM_URL}" if from_url else ""
     return ", and ".join(filter(None, (asked, *others)))

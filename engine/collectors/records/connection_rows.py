@@ -13,7 +13,7 @@ OPEN, CLOSE_WAIT, RESET = STATES = ("open", "close_wait", "reset")
 
 
 def rows_of(fault: Json, faults: Sequence[Json], counts: Sequence[Entry], last: Entry) -> Iterator[Json]:
-    """Yields, for each peer, the connections held before and after a fault, and those kept from it."""
+    """Yields a row for each peer: its connections before and after a fault, and those never closed."""
     start, end = fault["injected_at"], (fault["healed_at"] or last.at) + Collector.interval
     following = min(
         (other["injected_at"] for other in faults if other["injected_at"] > end), default=math.inf

@@ -18,7 +18,7 @@ MAX_MASKED = 50_000  # characters; more are minified code
 def read_code_around(
     trace: stack_traces.Trace | None, files: sources.Sources | None, mask: Callable[[str], str]
 ) -> Json:
-    """Returns `code` for a row, with the number and the masked text of each line. Is empty if they can't be read."""
+    """Returns {"code": …} with the masked source lines around a trace's location, or {} if unreadable."""
     if not (files and trace and trace.frame and trace.location):
         return {}
     lines, number = files.lines(trace.frame.file), trace.frame.line

@@ -14,7 +14,7 @@ MAX_DELAY = 3.0  # seconds by which a poll may see an exit late
 
 
 def rows(recording: NodeRecording) -> list[Json]:
-    """Returns a row for each exit of a node or worker: when and how, its return, and if a fault caused it."""
+    """Returns a row for each exit: when, how, when the node was back, and whether a fault caused it."""
     lives = [entry for entry in recording.entries if "life" in entry.data]
     by_life: dict[str, Json] = {}
     for at, data in recording.entries:
@@ -75,7 +75,7 @@ def _ended_lives(lives: Sequence[Entry]) -> Iterator[tuple[str, Json]]:
 
 
 def _next_life(lives: Sequence[Entry], end: Json) -> float | None:
-    """Returns when the node ran again after an exit that no poll saw. The last life counts even if earlier."""
+    """Returns when the node's next process started after an exit that no poll saw, or None."""
     others = [entry for entry in lives if entry.data["life"] not in ("", end["exit"])]
     return next((entry.at for entry in others if entry.at >= end["at"] or entry is lives[-1]), None)
 

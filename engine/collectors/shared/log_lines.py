@@ -68,7 +68,7 @@ def pids_in(message: str) -> set[int]:
 
 
 def may_alarm(text: str) -> bool:
-    """Returns whether any of many lines has a sign of an error. It is a fast, rough test."""
+    """Returns whether the text may hold an error or a warning, by a fast, rough test."""
     return any(map(text.lower().__contains__, _ALARMS))
 
 

@@ -45,7 +45,7 @@ class Patterns:
         self._value_at: dict[int, set[int]] = {}  # by the number of words, the positions of values
 
     def pattern_for(self, message: Message, faults: int) -> Pattern | None:
-        """Returns the message's pattern, or None at the limit of patterns. `faults` is how many have begun."""
+        """Returns the message's pattern, or None at the limit. `faults` counts the faults injected so far."""
         if message.is_trace:
             return self._find_or_add_pattern(message, _limit_size(message.gist, 1), faults)
         gist = message.gist[:MAX_LINE]

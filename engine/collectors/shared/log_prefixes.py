@@ -41,7 +41,7 @@ class Prefixes:
         return ""
 
     def learn(self, line: str, earlier: Iterable[str]) -> bool:
-        """Returns whether the line shows a new format. The traceback's heading in `earlier` must have it too."""
+        """Learns a new prefix from a stack frame if an `earlier` line has it too. Returns whether it did."""
         if len(line) > MAX_PREFIX + MAX_FRAME or not _FRAME_HINT.search(line):
             return False
         frame = _FRAME.search(line)

@@ -25,7 +25,9 @@ MAX_MESSAGES, MAX_SOURCES = 20, 3  # of one log, and logs of one node; a traceba
 
 
 class Postmortem:
-    """Call `poll` at least once a minute. `check_access` raises Refused if the node may not be read."""
+    """Keeps a node's last exit and finds its logs. Call `poll` at least once a minute. `check_access` raises Refused if
+    the node may not be read.
+    """
 
     def __init__(
         self,
@@ -75,7 +77,7 @@ class Postmortem:
             self.pids = (*self.pids[-1:], pid)
 
     def last_lines(self) -> list[Json]:
-        """Returns `source` and the masked `text` of each log, or the reason for `missing` ones."""
+        """Returns a row with the masked end of each log, or one row that says why there is none."""
         if self._logs is None:
             return []
         if self.node.control in ("process", "systemd") and not self.pids:  # so its secrets are unknown

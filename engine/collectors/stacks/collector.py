@@ -150,7 +150,7 @@ class _Watch:
             result.set_exception(error)
 
     def _collect_sample(self, deadline: float) -> None:
-        """Waits for the pending sample and files it, unless its fault ended or the next one began meanwhile."""
+        """Waits for the pending sample and keeps it, unless its fault ended or another began meanwhile."""
         if self._pending and wait([self._pending], max(0.0, deadline - time.monotonic())).done:
             sample, self._pending = self._pending.result(), None
             for fault, samples in self._wanted_by.items():

@@ -28,7 +28,7 @@ class Hang:
     after: list[Sample] = field(default_factory=list)
 
     def waiting_stacks(self) -> dict[Frames, Sample]:
-        """Returns the stacks in which a thread stayed from one sample to the next, each with its fullest sample."""
+        """Returns the stacks where a thread stayed for two samples, each with its busiest sample."""
         found: dict[Frames, Sample] = {}
         for earlier, sample in pairwise(each for each in self.during if each.stacks):
             for frames, stack in sample.stacks.items():

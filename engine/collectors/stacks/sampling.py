@@ -90,7 +90,7 @@ class Sampler:
         self._examined: list[int] = []
 
     def prepare(self, node: Node, check_access: Callable[[], None]) -> None:
-        """Asks Node.js under `exec` to note where its calls begin. That ends unless it is renewed within 10 s."""
+        """Asks a Node.js process under `exec` to track where its calls begin. Repeat this within 10 s."""
         try:
             if not self._preloads and time.monotonic() >= self._search_at:
                 self._search_at = math.inf  # a node without preloads gets none later

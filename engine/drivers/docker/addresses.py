@@ -69,7 +69,7 @@ class Engine:
 
 
 def _current_context() -> str:
-    """Returns the current context's name, or "" for the default. Raises Unreachable if damaged settings name one."""
+    """Returns the current context's name, or "" for the default. Raises Unreachable if it's unreadable."""
     file = _config_folder() / "config.json"
     name = os.environ.get("DOCKER_CONTEXT") or _read_json_or_empty(file).get("currentContext")
     with contextlib.suppress(OSError):
@@ -85,7 +85,7 @@ def _context_folder(context: str) -> Path:
 
 
 def certificates(url: str) -> Json:
-    """The arguments of `docker.tls.TLSConfig` from a context with this address; empty where none uses TLS."""
+    """Returns the `TLSConfig` arguments of the Docker context with this address, or {} without TLS."""
     without_files: Json = {}
     for folder in sorted(_config_folder().glob("contexts/meta/*")) if not url.startswith("unix:") else ():
         endpoint, files = _read_endpoint(folder), _config_folder() / "contexts/tls" / folder.name / "docker"
@@ -104,7 +104,7 @@ def certificates(url: str) -> Json:
 
 
 def find_listening_socket() -> str:
-    """The first of the known sockets that this user can connect to; the usual one where there is none."""
+    """Returns the URL of the first known socket that accepts a connection, or else Docker's default."""
     runtime = os.environ.get("XDG_RUNTIME_DIR") or f"/run/user/{os.geteuid()}"
     temporary = Path(os.environ.get("TMPDIR") or "/tmp")  # gettempdir() fails where none is writable
     known = [

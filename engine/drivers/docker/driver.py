@@ -140,6 +140,7 @@ class Docker(Driver):
             yield api, attrs
 
     def _why_not_here(self) -> str:
+        """Returns why this host can't reach into the container's processes, or ""."""
         if remedy := container_flags.remedy(container_flags.PRESSURE):
             return f"faults inside a container need more rights. {remedy}"
         try:
@@ -209,7 +210,7 @@ class Docker(Driver):
         return ""
 
     def pids(self, node: Node) -> list[int]:
-        """The pids of the container; empty where its engine is on another host."""
+        """Returns the container's pids, or [] if it runs on another host."""
         with self._inspect_container() as (_, attrs):
             pid = attrs["State"]["Pid"]
             return (
@@ -300,7 +301,7 @@ class Docker(Driver):
                 guests.start(api, captured["guests"])
 
     def keep_down(self, captured: Captured, alive: Callable[[], bool]) -> None:
-        """Nothing to do: `signal` has turned the restart policy off."""
+        """Does nothing, since `signal` has already turned the restart policy off."""
 
     def let_restart(self, captured: Captured) -> None:
         with _inspect_captured(captured) as (api, attrs):
@@ -427,7 +428,6 @@ class Docker(Driver):
             networks.disconnect_all(api, attrs, captured["networks"])
 
     def attached(self, captured: Captured) -> list[str]:
-        """Returns the names of the networks that the container is on now."""
         with _inspect_captured(captured) as (_, attrs):
             return sorted(attrs["NetworkSettings"]["Networks"]) if attrs else []
 
@@ -481,7 +481,7 @@ def _check_running(api: Any, captured: Captured, attrs: containers.Attrs | None)
 
 
 def _check_will_restart(api: Any, captured: Captured, *, graceful: bool) -> None:
-    """Raises Refused where the container would not come back; `graceful` if it may end with exit code 0."""
+    """Raises Refused if the container would not come back. `graceful` means it may exit with code 0."""
     if why := captured["why_not_restart"]:
         raise Refused(why)
     if (

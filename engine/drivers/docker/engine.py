@@ -43,7 +43,7 @@ _versions: dict[str, str] = {}  # of the API, by the address of the engine
 
 
 def usual_engine() -> str:
-    """The address of the engine that the command `docker` would use, or else of one that this user can reach.
+    """Returns the address of the engine that `docker` would use, or else of a reachable one.
 
     Raises Unreachable if the current context can't be used.
     """
@@ -111,7 +111,7 @@ def _connection_arguments(url: str) -> dict[str, object]:
 
     class ContextTLSConfig(docker.tls.TLSConfig):  # type: ignore[misc]  # the library has no types
         def configure_client(self, client: Any) -> None:
-            """REQUESTS_CA_BUNDLE overrides the setting of a session, but not that of a request."""
+            """Sets `verify` on each request, since REQUESTS_CA_BUNDLE overrides the session's setting."""
             super().configure_client(client)
             client.request = partial(client.request, verify=client.verify)
             if self.verify:
@@ -161,7 +161,7 @@ def _lacks_socket(url: str) -> bool:
 
 
 def cached_info(url: str) -> tuple[Attrs, str]:
-    """The engine's `info`, or why there is none; kept for INFO_MAX_AGE seconds."""
+    """Returns (the engine's `info`, "") or ({}, the error), cached for INFO_MAX_AGE seconds."""
     when, info, why = _info_cache.get(url, (-INFO_MAX_AGE, {}, ""))
     if time.monotonic() - when > INFO_MAX_AGE:
         info, why = {}, ""
@@ -179,7 +179,7 @@ def is_rootless(url: str) -> bool:
 
 
 def inspect(api: Any, name: str) -> Attrs | None:
-    """The engine's `inspect` of a container, by name or id; None where there is none."""
+    """Returns the attributes of the container with this name or id, or None if there is none."""
     import docker
 
     try:
@@ -210,7 +210,7 @@ def _fill_null_fields(container: Attrs) -> Json:
 
 
 def update(api: Any, id: str, resources: Mapping[str, int]) -> None:
-    """Changes limits of a container by the names of the engine's API: the library does not know all of them."""
+    """Changes a container's limits through the raw API, since the library lacks some of them."""
     check_response(
         api.post(f"{api.base_url}/v{api.api_version}/containers/{id}/update", json=dict(resources))
     )
@@ -223,7 +223,7 @@ def connect_network(api: Any, id: str, network: str, settings: Mapping[str, obje
 
 
 def stats(api: Any, id: str) -> Attrs:
-    """The counters of a container, without the wait for a second reading: older libraries can't ask for that."""
+    """Returns a container's counters at once. It uses the raw API, as older libraries lack `one-shot`."""
     url = f"{api.base_url}/v{api.api_version}/containers/{id}/stats?stream=false&one-shot=true"
     return dict(check_response(api.get(url, timeout=READ_TIMEOUT)).json())
 
@@ -267,7 +267,7 @@ def reacts_to_signal(api: Any, attrs: Attrs, signal: int) -> bool:
 
 
 def main_program_name(api: Any, attrs: Attrs, kind: str) -> str:
-    """The name of the first process, or of the server that it only wraps; "" where `ps` can't tell."""
+    """Returns the name of the container's first process or the server it wraps, or "" if unknown."""
     rows, commands = _ps(api, attrs, "ppid,comm"), _ps(api, attrs, "args")
     if (first := _init_pid(rows, attrs)) not in rows:
         return ""
@@ -279,13 +279,13 @@ def main_program_name(api: Any, attrs: Attrs, kind: str) -> str:
 
 
 def _init_pid(rows: dict[int, list[str]], attrs: Attrs) -> int:
-    """The pid of the container's first process in `rows`. Podman runs `ps` in the container's pid namespace."""
+    """Returns the pid of the container's first process in `rows`. Podman's `ps` shows it as 1."""
     is_shared = attrs["HostConfig"].get("PidMode") not in (None, "", "private")
     return 1 if 1 in rows and not is_shared else int(attrs["State"]["Pid"])
 
 
 def _ps(api: Any, attrs: Attrs, columns: str) -> dict[int, list[str]]:
-    """These columns of the processes of a container, by their pids; nothing where the engine's host has no `ps`."""
+    """Maps each pid of the container to these `ps` columns. Returns {} if the host has no `ps`."""
     import docker
 
     try:
@@ -323,7 +323,7 @@ def describe(attrs: Attrs) -> str:
 
 
 def check_running(captured: Mapping[str, Any], attrs: Attrs | None) -> ReadBack:
-    """Whether the captured container runs; `attrs` is it, or, if it was removed, another one of its name."""
+    """Verifies that the captured container runs. If it was removed, `attrs` may be of a namesake."""
     name = captured["name"]
     if attrs is None or (attrs["Id"] != captured["id"] and not attrs["State"]["Running"]):
         return ReadBack(
@@ -350,7 +350,7 @@ def check_running(captured: Mapping[str, Any], attrs: Attrs | None) -> ReadBack:
 
 
 def hosts_this_process(id: str, mounts: Path = Path("/proc/self/mountinfo")) -> bool:
-    """Whether this process runs in the container: its engine mounted files of it in our /etc."""
+    """Returns whether chaosboard runs in this container, judging by the files mounted in /etc."""
     try:
         lines = [line.split() for line in mounts.read_text().splitlines()]
     except OSError:
@@ -371,7 +371,7 @@ def is_part_of_chaosboard(entry: Attrs) -> bool:
 
 
 def is_on_this_host(id: str, pid: int) -> bool:
-    """Whether `pid`, as an engine tells it, is the process of that container on this very host."""
+    """Returns whether the container runs on this host, by looking for its id under /proc/`pid`."""
     for table in ("cgroup", "mountinfo"):
         with suppress(OSError):
             if id in Path(f"/proc/{pid}/{table}").read_text():

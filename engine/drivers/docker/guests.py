@@ -69,7 +69,7 @@ def _why_not_restart(guest: Attrs, host: Attrs, url: str) -> str:
 
 
 def start(api: Any, guests: list[Guest]) -> None:
-    """Starts the guests that have ended, and restarts those that have lost their host. Idempotent."""
+    """Starts the stopped guests, and restarts those whose namespace owner has restarted. Idempotent."""
     import docker
 
     for guest in guests:

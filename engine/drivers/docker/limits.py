@@ -36,7 +36,7 @@ def controllers(info: Mapping[str, Any]) -> set[str]:
 
 
 def check_controllers(url: str, groups: Captured, cpu: float | None, memory: int | None) -> None:
-    """Raises Refused where the container's `groups`, or without those its engine, can't limit what is asked."""
+    """Raises Refused if the container's control groups, or else its engine, can't set such a limit."""
     info = {} if groups else engine.cached_info(url)[0]
     for controller, amount, what in (("cpu", cpu, "computing time"), ("memory", memory, "memory")):
         if amount is not None and (groups or info) and controller not in (groups or controllers(info)):
@@ -47,7 +47,7 @@ def check_controllers(url: str, groups: Captured, cpu: float | None, memory: int
 
 
 def refuse_more(old: Limits, cpu: float | None, memory: int | None) -> None:
-    """Raises Refused where the container has less than `cpu` processors or `memory` bytes already."""
+    """Raises Refused if the container's present limits are already at or below `cpu` or `memory` (bytes)."""
     group_limits.refuse_ineffective_limit(processors(old), old["Memory"] or None, cpu, memory)
 
 
@@ -94,7 +94,7 @@ def processors(limits: Limits) -> float | None:
 
 
 def usage(attrs: Mapping[str, Any], stats: Mapping[str, Any]) -> Usage:
-    """Converts a remote engine's `stats` to a Usage. With cgroups v2, they lack the memory limit's hits."""
+    """Converts a remote engine's `stats` to a Usage. cgroups v2 omits how often memory hit its limit."""
     now, memory = read_limits(attrs), stats.get("memory_stats") or {}
     waited = (stats.get("cpu_stats") or {}).get("throttling_data", {}).get("throttled_time", 0)  # nanoseconds
     return Usage(

@@ -28,7 +28,7 @@ class Endpoint(TypedDict):
 
 
 def capture(api: Any, attrs: Mapping[str, Any]) -> list[Endpoint]:
-    """The networks to connect the container to again; raises Refused where that could not be done."""
+    """Records the container's networks for the rollback. Raises Refused if it can't be isolated."""
     if why := _why_not_isolate(api, attrs):
         raise Refused(f"Container {attrs['Name'].lstrip('/')} {why}")
     return list(_endpoints(attrs).values())
@@ -98,7 +98,7 @@ def _connect(api: Any, id: str, endpoint: Endpoint) -> None:
 
 
 def unrestored_networks(attrs: Mapping[str, Any], networks: list[Endpoint]) -> list[str]:
-    """The names of networks that the container is not on, or not with its old names and fixed address."""
+    """Returns the networks that the container has not rejoined with its old names and fixed address."""
     present = _endpoints(attrs, networks)
     return [
         endpoint["name"]
@@ -129,7 +129,7 @@ def _is_restored(before: Endpoint, now: Endpoint) -> bool:
 
 
 def _endpoints(attrs: Mapping[str, Any], known: Sequence[Endpoint] = ()) -> dict[str, Endpoint]:
-    """The endpoints of the container by network id. One that was added while it did not run has only a `known` name."""
+    """Maps network ids to the container's endpoints. `known` supplies ids that a stopped one lacks."""
     ids = {endpoint["name"]: endpoint["network"] for endpoint in known}
     endpoints: dict[str, Endpoint] = {}
     for name, settings in attrs["NetworkSettings"]["Networks"].items():

@@ -49,7 +49,7 @@ def _signal_by_pid(attrs: Attrs, number: Signals) -> bool:
 
 
 def _signal_from_shell(api: Any, attrs: Attrs, number: Signals) -> bool:
-    """Signals pid 1 from a shell in the container, and returns whether it did. SIGKILL can't be sent so."""
+    """Signals pid 1 from a shell in the container, and returns whether it did. Never sends SIGKILL."""
     import docker
 
     if number == SIGKILL or restart_policy_of(attrs) == "no" or attrs["HostConfig"].get("PidMode"):
@@ -68,7 +68,7 @@ def _has_ended(api: Any, before: Attrs) -> bool:
 
 
 def _should_policy_restart(attrs: Attrs | None) -> bool:
-    """Whether the container has ended in a way after which its policy would start it."""
+    """Returns whether the container has exited in a way that its restart policy covers."""
     if attrs is None or attrs["State"]["Running"]:
         return False
     if restart_policy_of(attrs) != "on-failure":
@@ -78,7 +78,7 @@ def _should_policy_restart(attrs: Attrs | None) -> bool:
 
 
 def start(api: Any, attrs: Attrs, captured: Captured) -> None:
-    """Starts the container where it does not run, and leaves its policy in force. Idempotent."""
+    """Starts the container if it is down, and makes sure that its restart policy is on. Idempotent."""
     state, off = attrs["State"], captured.get("policy_off")
     if not state["Running"]:
         if off and not captured.get("keep_down") and _should_policy_restart(attrs):  # it took its time to end
@@ -91,7 +91,7 @@ def start(api: Any, attrs: Attrs, captured: Captured) -> None:
 
 
 def restore(api: Any, attrs: Attrs, captured: Captured) -> None:
-    """Gives back the policy that `signal` has taken away to keep the container down. Idempotent."""
+    """Restores the restart policy that `signal` turned off to keep the container down. Idempotent."""
     if _is_policy_disabled(attrs, captured):
         api.update_container(attrs["Id"], restart_policy=captured["policy"])
 

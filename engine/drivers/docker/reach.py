@@ -30,9 +30,8 @@ class Reach:
         self._engine = urlsplit(url)
 
     def addresses(self, container: Attrs, port: int) -> list[str]:
-        """host:port for `port` of the container, the best first.
-
-        Addresses that seem out of reach come last: people may have a route to them.
+        """Returns each host:port for the container's `port`. Those that seem unreachable come last, since a user may have
+        a route to them.
         """
         own = [
             join_address(host, port) for network in _networks(container) for host in _ip_addresses(network)
@@ -42,7 +41,7 @@ class Reach:
         )
 
     def direct(self, container: Attrs, port: int) -> list[str]:
-        """The addresses of the container itself that are in reach."""
+        """Returns the container's own addresses that this process can reach without a published port."""
         if container["HostConfig"].get("NetworkMode") == "host":
             return [join_address(self._reachable_host(""), port)]
         near = filter(self._is_attached_to, _networks(container))
@@ -54,7 +53,7 @@ class Reach:
         return [join_address(self._reachable_host(p.get("IP") or ""), p["PublicPort"]) for p in bindings]
 
     def why_not_at(self, container: Attrs, address: str) -> str:
-        """Why an address of the container seems out of reach, and what to do; "" where it is in reach."""
+        """Returns why this process seems unable to reach the container's address, with a remedy, or ""."""
         host, port = split_address(address)
         networks = container["NetworkSettings"]["Networks"]
         far = [name for name, network in networks.items() if not self._is_attached_to(network)]
@@ -72,7 +71,7 @@ class Reach:
 
     @cached_property
     def inside(self) -> Attrs | None:
-        """The container of this engine in which this process runs."""
+        """Returns the attributes of the container that chaosboard runs in, if this engine has it."""
         if not (id := containers.own_id()):
             return None
         with containers.engine(self._url, containers.READ_TIMEOUT) as api:
@@ -118,13 +117,13 @@ class Reach:
 
     @cached_property
     def _gateway(self) -> str:
-        """The engine's host, where this process is in a container with a network of its own; else ""."""
+        """Returns the engine host's IP as seen from chaosboard's own container network, or ""."""
         own = {str(a.ip) for addresses in self._interfaces.values() for a in addresses}
         networks = _networks(self.inside) if self.inside else []
         return next((n["Gateway"] for n in networks if n.get("IPAddress") in own and n.get("Gateway")), "")
 
     def _reachable_host(self, bound: str) -> str:
-        """Where this process reaches a port that the engine's host has bound to the address `bound`."""
+        """Returns the host to connect to for a port that the engine has published at `bound`."""
         if self._engine.scheme != "unix":
             return self._engine.hostname or ""
         host = ANY.get(bound, bound)

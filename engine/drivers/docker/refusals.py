@@ -11,7 +11,6 @@ SERVICES = ("REDIS_URL", "DATABASE_URL")
 
 
 def why_not_inject(attrs: Attrs, url: str) -> str:
-    """Why no fault may be injected into the container now; "" where one may."""
     name, state = name_of(attrs), attrs["State"]
     if why := why_protected(attrs, url):
         return f"Container {name} {why}"
@@ -25,7 +24,7 @@ def why_not_inject(attrs: Attrs, url: str) -> str:
 
 
 def why_not_restart(attrs: Attrs) -> str:
-    """Why the container could not be started again once it has ended; "" where it could."""
+    """Returns why the container could not be started again after it exits, or ""."""
     if manager := manager_of(attrs):
         return f"Can't end container {name_of(attrs)}: {manager} would replace it. Use a fault that keeps it running."
     if not attrs["HostConfig"].get("AutoRemove"):
@@ -75,7 +74,7 @@ def names_of(attrs: Attrs) -> set[str]:
 
 
 def _serves_host_port(attrs: Attrs, port: int, here: bool) -> bool:
-    """Returns whether the container serves a port of the engine's host. `here` means that is this host."""
+    """Returns whether the container serves a port of the engine's host. `here`: the engine is local."""
     published = attrs["NetworkSettings"].get("Ports") or {}
     if any(binding["HostPort"] == str(port) for bindings in published.values() for binding in bindings or []):
         return True

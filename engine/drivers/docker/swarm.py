@@ -23,7 +23,7 @@ class Task(TypedDict):
 
 
 def slot_of(labels: Mapping[str, str] | None) -> str:
-    """The slot of a container with these labels; "" where it is no task."""
+    """Returns the Swarm slot, such as `web.1`, from a container's labels, or "" if it is no task."""
     return (labels or {}).get(f"{LABEL}task.name", "").rpartition(".")[0]
 
 
@@ -60,7 +60,7 @@ def _inspect_slot(api: Any, slot: str) -> Attrs | None:
 
 
 def _list_slot_tasks(api: Any, task: Task) -> list[Json] | None:
-    """All tasks of the slot that Swarm remembers; None on a worker, which may not ask."""
+    """Returns all tasks of the slot that Swarm remembers, or None on a worker, which can't list them."""
     import docker
 
     try:
@@ -90,7 +90,7 @@ def why_not_replaced(api: Any, task: Task, *, graceful: bool = False) -> str:
 
 
 def check_running(api: Any, captured: Mapping[str, Any], task: Task, attrs: Attrs | None) -> ReadBack:
-    """Whether the captured task or its replacement runs; `attrs` is the captured container."""
+    """Verifies that the captured task or its replacement runs. `attrs` is the captured container."""
     slot, tasks = task["slot"], _list_slot_tasks(api, task)
     wanted = [other for other in tasks or [] if other["DesiredState"] in WANTED]
     if attrs and attrs["State"]["Running"] and (tasks is None or task["id"] in {t["ID"] for t in wanted}):

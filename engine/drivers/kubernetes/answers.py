@@ -82,7 +82,7 @@ def http_status(error: Exception) -> int:
 
 
 def _error_body(error: Exception) -> Object:
-    """The Status object that came with the error; empty where none came."""
+    """Returns the Kubernetes Status object in the error's body, or {}."""
     try:
         answer = json.loads(getattr(error, "body", None) or b"{}")
     except ValueError:
@@ -91,6 +91,7 @@ def _error_body(error: Exception) -> Object:
 
 
 def retry_delay(error: Exception, before: int) -> float:
+    """Returns the seconds to wait: Retry-After, or a back-off by the number of retries `before`."""
     asked = (getattr(error, "headers", None) or {}).get("Retry-After", "")
     return min(float(asked) if str(asked).isdecimal() else FIRST_PAUSE * 2**before, MAX_PAUSE)
 

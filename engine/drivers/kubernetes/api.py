@@ -73,12 +73,10 @@ class Api:
         budget: bool = False,
         once: bool = False,
     ) -> Object:
-        """Sends a request with retries, and returns the JSON answer. `once` disables retries, and `budget` does so for a
-        disruption budget's 429.
+        """Sends a request with retries, and returns the JSON answer.
 
-        Raises NotThere, Conflict, Gone, TooMany, Refused (403, 422) or Unreachable.
-
-        Raises NotThere, Conflict, Gone, TooMany, Refused (403, 422) or Unreachable.
+        `once` disables all retries, and `budget` only those of a disruption budget's 429. Raises NotThere, Conflict,
+        Gone, TooMany, Refused (400, 403, 422) or Unreachable.
         """
         path = place.path + (f"/{sub}" if sub else "")
         began = time.monotonic()
@@ -161,11 +159,9 @@ class Api:
     def change(
         self, place: Place, edit: Callable[[Object], Object | None], *, sub: str = ""
     ) -> Object | None:
-        """Patches the object, or its part `sub`, by what `edit` returns for its present state (None: no patch).
+        """Applies the merge patch that `edit` builds from the current object, and retries after a conflict.
 
-        It is done again after a conflict.
-
-        A merge patch that only holds for the version that was read. None where there is no such object.
+        `edit` returns None for no change, and `sub` names a subresource. Returns the object, or None if it doesn't exist.
         """
         for _ in range(MAX_CONFLICTS):
             now = self.get(place)
@@ -209,7 +205,7 @@ class Api:
                 return False
 
     def _events(self, place: Place, labels: str, fields: str, version: str, end: float) -> Iterator[Json]:
-        """The events at `place` after `version`, until `end` or until the list must be read again."""
+        """Yields the watch events after `version`, until `end` or until the list must be read again."""
         from kubernetes import watch  # type: ignore[import-untyped]  # it has no types
 
         def stream(**query: Any) -> Any:

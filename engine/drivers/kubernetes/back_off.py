@@ -16,7 +16,7 @@ RESET_AFTER = 600.0  # seconds
 
 
 def max_restart_delay(pod: Object, container: str) -> float:
-    """Returns the seconds that the next restart may wait. The count of restarts includes those before a reset."""
+    """Returns an upper bound in seconds on the kubelet's back-off before the container's next restart."""
     status = containers.status(pod, container)
     restarts, started = (
         status.get("restartCount", 0),

@@ -21,7 +21,7 @@ WHOLE_POD = ("NetworkChaos", "HTTPChaos", "pod-kill", "pod-failure")
 
 
 def why_not_available(api: Api, kind: str = "") -> str:
-    """Why this cluster has no Chaos Mesh, or none with `kind`; "" where it has."""
+    """Returns why the cluster lacks Chaos Mesh or its resource `kind`, or ""."""
     try:
         group = api.call("GET", _Group("", ""))
     except NotThere:
@@ -99,7 +99,7 @@ def apply(api: Api, captured: Captured, mark: str, until: float) -> None:
 
 
 def measure_injection(api: Api, captured: Captured, mark: str) -> Effect:
-    """Whether Chaos Mesh reports the fault as injected, into a pod that is still there to have it."""
+    """Checks that Chaos Mesh reports the fault as injected, and that the pod was not replaced."""
     what, name = captured["kind"], captured["pod"]
     resource = api.get(_place(captured, mark))
     if resource is None or not _has_mark(resource, mark) or not _is_injected(resource):
@@ -127,7 +127,7 @@ def _has_condition(resource: Object, name: str) -> bool:
 
 
 def _last_failure(resource: Object) -> str:
-    """The last failure that the resource reports, as the end of a sentence."""
+    """Returns the resource's last failure as ": message", to append to a sentence, or ""."""
     records = ((resource.get("status") or {}).get("experiment") or {}).get("containerRecords") or []
     messages = [
         str(event["message"])
@@ -139,7 +139,7 @@ def _last_failure(resource: Object) -> str:
 
 
 def withdraw(api: Api, captured: Captured, mark: str) -> None:
-    """Deletes the resource where it carries our mark; Chaos Mesh then recovers the pod."""
+    """Deletes the Chaos Mesh resource if this fault created it. Chaos Mesh then recovers the pod."""
     at = _place(captured, mark)
     resource = api.get(at)
     if resource and _has_mark(resource, mark) and not resource["metadata"].get("deletionTimestamp"):

@@ -15,7 +15,7 @@ _last_clients: dict[Cluster, Any] = {}
 
 
 def is_configured() -> bool:
-    """Whether `connect` has a cluster to connect to where no file is named."""
+    """Returns whether chaosboard runs in a cluster or has a default kubeconfig file."""
     return IN_CLUSTER in os.environ or any(map(os.path.exists, Cluster().files.split(os.pathsep)))
 
 
@@ -74,7 +74,7 @@ def _error_for_no_cluster(why: str) -> Unreachable:
 
 @functools.lru_cache(maxsize=16)
 def _make_client(files: str, context: str, changed: tuple[int, ...]) -> Any:
-    """Returns a client of the cluster. `changed` makes a new one when a file has changed."""
+    """Returns a cached API client. `changed` holds the files' mtimes, so an edit makes a new client."""
     from kubernetes import client, config
 
     settings = client.Configuration()

@@ -29,7 +29,7 @@ SERVER_FIELDS = (
 
 
 def capture(api: Api, pod: Object) -> Captured:
-    """Returns how the pod comes back: its workload or other controller with their ready pods, or its manifest."""
+    """Records what re-creates the pod: its controller and count of ready pods, or its own manifest."""
     meta = pod["metadata"]
     captured: Captured = {"namespace": meta["namespace"], "pod": meta["name"], "uid": meta["uid"]}
     if kept := pods.workload_of(api, pod):
@@ -74,14 +74,14 @@ def why_not_allowed(api: Api, pod: Object) -> str:
 
 
 def manifest(pod: Object) -> Object:
-    """The manifest to create a bare pod again, without the fields of the server and the scheduler."""
+    """Returns a manifest that re-creates the pod, without the fields that the cluster has set."""
     meta = {key: value for key, value in pod["metadata"].items() if key not in SERVER_FIELDS}
     spec = {k: value for k, value in pod["spec"].items() if k not in ("nodeName", "ephemeralContainers")}
     return {"apiVersion": "v1", "kind": "Pod", "metadata": meta, "spec": spec}
 
 
 def refuse_signal(signal: str) -> None:
-    """Raises Refused for a signal that the deletion of a pod can't stand for."""
+    """Raises Refused for any signal but KILL and TERM, since deleting a pod can't send it."""
     if signal not in ("KILL", "TERM"):
         raise Refused(
             f"Kubernetes can end a pod only with KILL or TERM, not with {signal}.",
@@ -141,7 +141,7 @@ def start(api: Api, captured: Captured) -> None:
 
 
 def find_live_pod(api: Api, captured: Captured) -> Object | None:
-    """The captured pod as it is now; None where it is deleted or replaced."""
+    """Returns the captured pod as it is now, or None if it is ending, deleted or replaced."""
     now = api.get(_pod_place(captured))
     return now if now and now["metadata"]["uid"] == captured["uid"] and not pods.is_ending(now) else None
 
@@ -174,7 +174,7 @@ def check_running(api: Api, captured: Captured) -> ReadBack:
 
 
 def check_workload_ready(api: Api, captured: Captured) -> ReadBack:
-    """Whether the workload has as many ready pods as before, or as it wants now if that is fewer."""
+    """Verifies that the workload has as many ready pods as before, or as it now wants if fewer."""
     resource, workload = captured["workload"]
     owner = api.get(Place(resource, captured["namespace"], workload))
     if owner is None:

@@ -19,7 +19,7 @@ HELPER = re.compile(
 
 
 def target_container(pod: Object, named: str = "", port: int = 0) -> str:
-    """The name of the container that faults hit. Raises Refused where the pod has none that is so `named`.
+    """Returns the name of the container that faults hit. Raises Refused if `named` is not in the pod.
 
     Without a name it is the one with the port, else the default of kubectl, else the first that is no known sidecar.
     Native sidecars are init containers, so only their name selects them.
@@ -45,12 +45,12 @@ def is_injected_sidecar(name: str) -> bool:
 
 
 def sidecars_last(name: str) -> tuple[bool, bool]:
-    """A sort key for names of containers."""
+    """Returns a sort key that puts application containers first, then helpers, then injected sidecars."""
     return is_injected_sidecar(name), bool(HELPER.fullmatch(name))
 
 
 def ports(container: Object) -> list[int]:
-    """The ports that the container declares, else those that its probes ask."""
+    """Returns the ports that the container declares, or else those of its probes."""
     if declared := [port["containerPort"] for port in container.get("ports") or []]:
         return declared
     probes = [container.get(f"{kind}Probe") or {} for kind in ("readiness", "liveness", "startup")]
@@ -61,14 +61,14 @@ def ports(container: Object) -> list[int]:
 
 
 def status(pod: Object, name: str) -> Object:
-    """The status of a container; empty where its kubelet has reported none."""
+    """Returns the container's status, or {} if the kubelet has reported none."""
     reported = pod.get("status") or {}
     statuses = [*(reported.get("containerStatuses") or []), *(reported.get("initContainerStatuses") or [])]
     return next((one for one in statuses if one["name"] == name), {})
 
 
 def running_id(pod: Object, name: str) -> str:
-    """The id that the runtime gave the container, and changes at each restart; "" while it does not run."""
+    """Returns the container's runtime id, which changes at each restart, or "" if it isn't running."""
     now = status(pod, name)
     return str(now.get("containerID", "")).rpartition("/")[2] if "running" in now.get("state", {}) else ""
 

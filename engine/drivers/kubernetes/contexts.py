@@ -77,7 +77,7 @@ class Cluster:
         return replace(resolved, kubeconfig=self.files) if resolved.context else resolved
 
     def usable_context(self) -> Context:
-        """The named context or, if that has changed, another one of the same cluster. Raises Unreachable."""
+        """Returns the named context or, if it has changed, another for the same cluster. Raises Unreachable."""
         fitting = sorted(
             filter(self._matches_server_and_ca, self._contexts()), key=lambda one: one.name != self.context
         )

@@ -106,7 +106,7 @@ class Kubernetes(Driver):
         return [("agent" if self.agent else "ephemeral", inside)] if inside else []
 
     def _in_pod_driver(self, container: str) -> RemoteDriver | None:
-        """The driver that reaches the processes of the container, if there is one."""
+        """Returns the agent or ephemeral driver that reaches the container's processes, or None."""
         local: Json = {"pod": {"pod": self.pod, "namespace": self.namespace, "container": container}}
         if self.agent:
             return Agent(host=self.agent, local=local)
@@ -198,7 +198,7 @@ class Kubernetes(Driver):
         return _resources.Source(read, resources.PAUSE)
 
     def local_pids(self, node: Node) -> list[int]:
-        """The processes of the application's container; empty unless the pod runs on this host."""
+        """Returns the pids of the target container, or [] unless the pod runs on this host."""
         pod = self._find_injectable_pod(self._api(quick=True), node)
         id = containers.running_id(pod, self._container(pod, node))
         return pids_in(id) if re.fullmatch(r"[0-9a-f]{64}", id) else []

@@ -17,7 +17,7 @@ class PodEvent(NamedTuple):
 
 
 def list_pod_events(api: Api, pod: Object) -> list[PodEvent]:
-    """Raises Refused without the right to list events."""
+    """Returns the pod's events. Raises Refused without the right to list them."""
     namespace, uid = pod["metadata"]["namespace"], pod["metadata"]["uid"]
     try:
         events = api.every(Place("events", namespace), fields=f"involvedObject.uid={uid}")

@@ -64,7 +64,7 @@ def execute(
 
 
 def run_undo_command(api: Api, captured: Captured, mark: str, undo: Sequence[str], seconds: float) -> None:
-    """Runs `undo` in the pod where it carries our mark, and takes the mark off when it ended well."""
+    """Runs `undo` in the pod if it has this fault's mark, and removes the mark if that succeeds."""
     at = Place("pods", captured["namespace"], captured["pod"])
     now = api.get(at)
     if now is None or now["metadata"]["uid"] != captured["uid"] or marks.read_mark(now) != mark:
@@ -90,13 +90,13 @@ def verify_undone(api: Api, captured: Captured, mark: str) -> ReadBack:
 
 
 def find_pids(api: Api, captured: Captured, container: str, text: str) -> list[int] | None:
-    """The processes with `text` in their command line; None where the pod was replaced. Raises EngineError."""
+    """Returns the pids with `text` in their command line, or None if the pod is gone. Raises EngineError."""
     printed = run_script(api, captured, container, MATCHING, text)
     return None if printed is None else [int(word) for word in printed.split() if word.isdecimal()]
 
 
 def run_script(api: Api, captured: Captured, container: str, script: str, *arguments: str) -> str | None:
-    """What `script` prints in the captured pod; None where that was replaced. Raises Refused without a shell."""
+    """Returns a shell script's output, or None if the pod is gone. Raises Refused if it has no shell."""
     pod = api.get(Place("pods", captured["namespace"], captured["pod"]))
     if pod is None or pod["metadata"]["uid"] != captured["uid"]:
         return None
@@ -135,7 +135,7 @@ def run(api: Api, captured: Captured, command: Sequence[str], seconds: float) ->
 
 
 def open_session(api: Api, captured: Captured, command: Sequence[str], *, stdin: bool = False) -> Any:
-    """The library's WSClient for `command` in the container. Raises Refused or Unreachable."""
+    """Starts `command` in the container, and returns its WSClient. Raises Refused or Unreachable."""
     import websocket
     from kubernetes.stream.ws_client import WSClient  # type: ignore[import-untyped]  # it has no types
 
@@ -160,7 +160,7 @@ def open_session(api: Api, captured: Captured, command: Sequence[str], *, stdin:
 
 
 def _read_exit_status(session: Any, what: str) -> int:
-    """The exit status that came on the error channel; raises EngineError where none came."""
+    """Returns the exit status from the session's error channel. Raises EngineError if there is none."""
     from kubernetes.stream.ws_client import ERROR_CHANNEL
 
     try:

@@ -33,7 +33,7 @@ class Line:
         threading.Thread(target=self._dispatch_answers, name=f"pod {pod.name}", daemon=True).start()
 
     def ask(self, message: Message, seconds: float) -> RemoteAnswer:
-        """Sends a message and returns its answer. After `seconds`, gives up the line and raises Unreachable."""
+        """Sends a message and returns its answer. Raises Unreachable and drops the connection on timeout."""
         from websocket import WebSocketException
 
         n = next(self._numbers)
@@ -78,7 +78,7 @@ os.register_at_fork(after_in_child=_lines.clear)
 
 
 def get_or_open(key: str, start: Callable[[], Line]) -> Line:
-    """The open line of this key, or a new one."""
+    """Returns the open connection cached under `key`, or opens one with `start`."""
     for broken in [name for name, line in list(_lines.items()) if not line.open]:
         _lines.pop(broken, None)
     return _lines.get(key) or _lines.setdefault(key, start())

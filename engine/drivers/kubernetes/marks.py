@@ -50,6 +50,6 @@ def refuse_other(item: Object, mark: str = "") -> None:
 
 
 def fault_end_time(mark: str) -> float:
-    """The absolute end of the fault `mark`, from its undo record; 0 where it has none."""
+    """Returns when the fault `mark` expires, in epoch seconds, or 0 if it has no undo record."""
     record = state.read(state.root() / "undo" / f"{mark}.json")
     return float(record["expires_at"]) if record else 0.0

@@ -156,7 +156,7 @@ class Pods(Selector):
 
 
 def _desired_replicas(api: Api, members: list[Object]) -> int:
-    """The replicas of the workloads of these pods; 0 where a pod has none."""
+    """Returns the total replicas that these pods' workloads want, or 0 if a pod has no workload."""
     samples = {(pods.controller(pod) or {}).get("uid"): pod for pod in members}
     workloads = [pods.workload_of(api, pod) for pod in samples.values()]
     owners = dict(filter(None, workloads))
@@ -166,7 +166,7 @@ def _desired_replicas(api: Api, members: list[Object]) -> int:
 def _assign_pods_to_nodes(
     members: list[Object], known: Sequence[Node], size: int
 ) -> dict[str, Object | None]:
-    """The names of at most `size` nodes, each with its pod; None for a known one whose pod is gone.
+    """Maps node names to their pods, filling up to `size`. A node whose pod is gone gets None.
 
     A node keeps its pod while that lives, so that no fault meant for one pod hits another.
     """
@@ -201,7 +201,7 @@ def _candidate_node_names(pod: Object, vacant: Iterable[str]) -> Iterator[str]:
 
 @lru_cache(maxsize=1024)
 def _zone_of(cluster: contexts.Cluster, machine: str) -> str:
-    """The zone of a Kubernetes node, which lasts as long as the node; "" where the credentials may not read it."""
+    """Returns a Kubernetes node's zone, or "" if it can't be read. Cached, as a zone never changes."""
     try:
         node = Api(**vars(cluster), quick=True).get(Place("nodes", "", machine))
     except Refused:

@@ -88,7 +88,7 @@ def _build_deny_policy(captured: Captured, mark: str) -> Object:
 
 
 def rejoin(api: Api, captured: Captured, mark: str) -> None:
-    """Removes the policies and the labels that carry `mark`, on whatever pods they are by now."""
+    """Ends the isolation by removing this fault's network policies and pod labels."""
     for policy in _list_marked_policies(api, captured, mark):
         at = Place("networkpolicies", captured["namespace"], policy["metadata"]["name"])
         api.delete(at, policy["metadata"]["uid"])

@@ -70,7 +70,7 @@ def capture(api: Api, pod: Object, drain: bool) -> Captured:
 
 
 def _capture_pods_to_evict(api: Api, host: str) -> list[Captured]:
-    """The pods to evict: not those of daemon sets, static pods, or those in kube-system."""
+    """Records the pods that a drain evicts: all but DaemonSet, static and system pods. Raises Refused."""
     if why := why_not_allowed(api, [(verb, what, "") for verb, what in DRAIN_RIGHTS]):
         raise Refused(f"To drain {host}, {why}.")
     present = api.every(Place("pods"), fields=f"spec.nodeName={host}")
@@ -128,7 +128,7 @@ def _evict_with_retries(api: Api, pod: Captured, end: float) -> None:
 
 
 def measure_cordon(api: Api, captured: Captured) -> Effect:
-    """Whether the Kubernetes node is closed to new pods, and the pods to evict have left it."""
+    """Checks that the Kubernetes node is cordoned, and counts the pods that have left it."""
     name, leaving = captured["host"], {pod["uid"] for pod in captured["pods"]}
     host = api.get(Place("nodes", "", name))
     if host is None or not host["spec"].get("unschedulable"):
@@ -143,7 +143,7 @@ def measure_cordon(api: Api, captured: Captured) -> Effect:
 
 
 def uncordon(api: Api, captured: Captured, mark: str) -> None:
-    """Removes our mark, and uncordons the Kubernetes node where it was open before."""
+    """Removes the fault's mark, and uncordons the Kubernetes node unless it was cordoned before."""
 
     def edit(host: Object) -> Object | None:
         if marks.read_mark(host) != mark:
@@ -168,7 +168,7 @@ def verify_uncordoned(api: Api, captured: Captured, mark: str) -> ReadBack:
 
 
 def _check_evicted_pods_ready(api: Api, captured: Captured, text: str) -> ReadBack:
-    """Whether the evicted pods are ready again, on whatever node; each Deployment is asked once."""
+    """Verifies that the evicted pods are ready again on any node. Asks each Deployment only once."""
     evicted = [pod for pod in captured["pods"] if "workload" in pod]
     workloads = {
         (pod["namespace"], *pod["workload"], pod["pod"] if pod["workload"][0] == "statefulsets" else ""): pod

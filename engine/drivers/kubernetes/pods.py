@@ -28,7 +28,7 @@ def place(pod: Object) -> Place:
 
 
 def find(api: Api, namespace: str, pod: str, selector: str, workload: str, index: int) -> Object:
-    """The pod that a driver's parameters name. Raises Unreachable where there is none."""
+    """Returns the pod named `pod`, or else number `index` of the workload or selector. Raises NoPod."""
     if pod:
         named = api.get(Place("pods", namespace, pod))
         if named is None:
@@ -48,14 +48,14 @@ def find(api: Api, namespace: str, pod: str, selector: str, workload: str, index
 
 
 def why_not_workload(workload: str) -> str:
-    """Why `workload` names none; "" where it may."""
+    """Returns why `workload` is not of the form `deployment/web` or `statefulset/db`, or ""."""
     kind, _, name = workload.partition("/")
     right = kind in PLURALS and name
     return "" if right else f"{workload!r} is not a workload; write deployment/web or statefulset/db"
 
 
 def find_workload_and_pods(api: Api, namespace: str, workload: str) -> tuple[Object, list[Object]]:
-    """The workload called `deployment/web`, and its pods. Raises Unreachable where there is none."""
+    """Returns a workload such as `deployment/web`, and its pods. Raises NoPod if it doesn't exist."""
     kind, _, name = workload.partition("/")
     owner = api.get(Place(PLURALS[kind], namespace, name))
     if owner is None:
@@ -98,7 +98,7 @@ def ready(pod: Object) -> bool:
 
 
 def workload_of(api: Api, pod: Object) -> tuple[Place, Object] | None:
-    """The Deployment, StatefulSet or ReplicaSet that brings a pod back; None for a bare one."""
+    """Returns the pod's Deployment, StatefulSet or ReplicaSet with its place, or None if it has none."""
     namespace, owner = pod["metadata"]["namespace"], controller(pod)
     workload: tuple[Place, Object] | None = None
     while owner and (resource := f"{owner['kind'].lower()}s") in ("replicasets", *PLURALS.values()):
@@ -117,7 +117,7 @@ def list_workload_pods(api: Api, owner: Object, resource: str) -> list[Object]:
 
 
 def is_reconciled(api: Api, owner: Object, resource: str) -> bool:
-    """Whether the cluster's controllers have acted on the workload as it is now.
+    """Returns whether the cluster's controllers have acted on the workload's latest change.
 
     Until then, pods that are ready may still be deleted for a number of replicas that was wanted before.
     """
@@ -128,19 +128,18 @@ def is_reconciled(api: Api, owner: Object, resource: str) -> bool:
 
 
 def _replica_sets(api: Api, owner: Object, resource: str) -> list[Object]:
-    """The ReplicaSets of a Deployment; none for another kind of workload."""
     uid = owner["metadata"]["uid"]
     return _list_controlled(api, "replicasets", owner, {uid}) if resource == "deployments" else []
 
 
 def _list_controlled(api: Api, resource: str, owner: Object, uids: set[str]) -> list[Object]:
-    """Objects that the selector of `owner` picks and that one of `uids` controls."""
+    """Lists the objects that match the selector of `owner` and are controlled by one of `uids`."""
     at, labels = Place(resource, owner["metadata"]["namespace"]), as_query(owner["spec"]["selector"])
     return [item for item in api.every(at, labels=labels) if (controller(item) or {}).get("uid") in uids]
 
 
 def as_query(selector: Object) -> str:
-    """A label selector as the API takes it in a query."""
+    """Converts a label selector to the API's query syntax, such as `app=web,tier in (a,b)`."""
     parts = [f"{key}={value}" for key, value in (selector.get("matchLabels") or {}).items()]
     for expression in selector.get("matchExpressions") or []:
         key, values = expression["key"], ",".join(expression.get("values") or [])
@@ -167,7 +166,7 @@ def _matches_expression(expression: Object, labels: dict[str, str]) -> bool:
 
 
 def why_protected(pods: Iterable[Object]) -> str:
-    """Why one of these pods is a part of chaosboard itself; "" where none is."""
+    """Returns a message if one of the pods is part of chaosboard itself, or else ""."""
     for pod in pods:
         meta = pod["metadata"]
         labelled = (meta.get("labels") or {}).get(PART_OF[0]) == PART_OF[1]
@@ -192,7 +191,6 @@ def why_not_namespace(namespace: str) -> str:
 
 
 def why_not_inject(pod: Object) -> str:
-    """Why no fault may be injected into the pod; "" where one may."""
     name = pod["metadata"]["name"]
     if why := why_not_namespace(pod["metadata"]["namespace"]) or why_protected([pod]):
         return why

@@ -110,7 +110,7 @@ def start_rollout(api: Api, captured: Captured, mark: str, until: float) -> None
 
 
 def measure_progress(api: Api, captured: Captured, lingered: dict[str, float]) -> Effect:
-    """Measures the rollout. `lingered` gets the least seconds for which each old pod ran on after its deletion."""
+    """Counts the replaced pods. Notes in `lingered` the seconds that each outlived its deletion, at least."""
     at = _workload_place(captured)
     if (owner := api.get(at)) is None:
         return Effect(False, f"{at.name} was deleted")
@@ -143,7 +143,7 @@ def _shutdown_time(pod: Object | None, container: str) -> float:
 
 
 def revert(api: Api, captured: Captured, mark: str) -> None:
-    """Removes the annotation and the mark. Whatever else has changed in the template stays. Idempotent."""
+    """Removes the rollout's annotation and mark, but keeps other changes to the template. Idempotent."""
 
     def edit(owner: Object) -> Object | None:
         is_ours = mark in (marks.read_mark(owner), _mark_of(owner["spec"]["template"]))

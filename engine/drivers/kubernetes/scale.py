@@ -39,7 +39,7 @@ def capture(api: Api, pod: Object) -> Captured:
 
 
 def _template_as_pod(owner: Object) -> Object:
-    """A pod as the workload would create it: its namespace and labels."""
+    """Returns a stand-in pod with the namespace and labels that the workload gives its pods."""
     labels = (owner["spec"].get("template", {}).get("metadata") or {}).get("labels") or {}
     meta = owner["metadata"]
     return {"metadata": {"name": f"of {meta['name']}", "namespace": meta["namespace"], "labels": labels}}
@@ -78,7 +78,7 @@ def scale(api: Api, captured: Captured, mark: str, replicas: int, until: float) 
 
 
 def measure_scaling(api: Api, captured: Captured, replicas: int) -> Effect:
-    """Whether the workload wants `replicas` pods in place of the captured number, and has them."""
+    """Checks that the workload is set to `replicas`, and that its number of pods has begun to follow."""
     at, before = _workload_place(captured), captured["replicas"]
     if (owner := api.get(at)) is None:
         return Effect(False, f"{at.name} was deleted")
@@ -91,7 +91,7 @@ def measure_scaling(api: Api, captured: Captured, replicas: int) -> Effect:
 
 
 def scale_back(api: Api, captured: Captured, mark: str) -> None:
-    """Scales back where the workload carries our mark, then removes the mark.
+    """Restores the replica count if the workload has this fault's mark, then removes the mark.
 
     A number other than `scaled_to` stays: an autoscaler or a person has set it since.
     """

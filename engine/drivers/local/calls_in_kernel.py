@@ -30,6 +30,7 @@ LOOPBACK = ("127.0.0.1", "::1")
 
 
 def why_no_kernel() -> str:
+    """Returns why this host's kernel can't intercept a node's calls, or ""."""
     return str(packet_queue.refusal() or "")
 
 
@@ -152,7 +153,7 @@ def find_standing_actor(node: Node, to: Destination, *, proxied: bool = False) -
 
 
 def _addresses_for_caller(service: Destination, namespace: int) -> list[str]:
-    """The addresses of a service for a caller in the network `namespace`.
+    """Returns all addresses at which a caller in the network `namespace` may reach the service.
 
     A server of this host that listens on all addresses has them all. In another network, loopback is another place.
     """

@@ -63,7 +63,7 @@ class _Program:
         return [*(process["pid"] for process in self.known), *self._successors]
 
     def update(self, found: Sequence[int], newcomers: Collection[int]) -> None:
-        """Updates the known processes. While the main one is down, newcomers with its command stand in."""
+        """Updates the known processes. While the main one is down, new ones with its command replace it."""
         current = _identities(found) or self.known[:1]
         self.known = current + [old for old in self.known if old not in current and _is_running(old)]
         if self.runs:
@@ -114,7 +114,7 @@ class FollowedNode:
         return list(dict.fromkeys([*self._server.pids, *self._manager.pids]))
 
     def family(self) -> list[int]:
-        """Returns all processes that run now."""
+        """Returns the pids of the node's live processes and of all their descendants."""
         known = (pid for pid in self.pids if os.path.exists(f"/proc/{pid}/ns/net"))
         return list(dict.fromkeys(each for pid in known for each in (pid, *processes.descendants(pid))))
 
@@ -143,7 +143,7 @@ class FollowedNode:
         return sorted(set(psutil.pids()) - self._older) if self._is_incomplete else []
 
     def examine(self, newcomer: int) -> None:
-        """Finds out whether a newcomer that opens a connection belongs to the node, before the connection passes."""
+        """Decides whether a new process that opens a connection is the node's, before that connection passes."""
         if newcomer not in self._strangers and newcomer not in self.family():
             self.search()
             if newcomer not in self.family():

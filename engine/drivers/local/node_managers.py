@@ -21,7 +21,7 @@ from engine.target.capabilities import Captured
 
 @host_snapshot.once
 def managers_of(pids: Sequence[int]) -> list[int]:
-    """Returns the processes of the failover manager of the node that has these processes."""
+    """Returns the pids of the failover manager, such as Patroni, of the server with these `pids`."""
     if not pids:
         return []
     if found := family.processes_of(pids):
@@ -56,7 +56,7 @@ def capture(pids: Sequence[int]) -> Captured:
 
 
 def capture_in_pod(pids: Sequence[int], found: Sequence[str], peers: Collection[str]) -> Captured:
-    """Returns the API server if it is among the coordinators that were `found`, and the port that an operator calls.
+    """Records the API server if it is a coordinator, the manager's status port, and the kubelet's IP.
 
     The operator's pods are in a namespace that chaosboard may not read, so only the kubelet may call that port.
     """

@@ -19,7 +19,7 @@ def key_of(node: Node) -> str:
 
 @host_snapshot.once
 def pids_of(node: Node) -> list[int]:
-    """The processes of the node, the main one first. Raises Refused or Unreachable."""
+    """Returns the node's pids on this host, the main one first. Raises Refused or Unreachable."""
     own = control(node)
     pids: list[int] = []
     if isinstance(own, Pids):

@@ -57,7 +57,7 @@ class Supervision(ABC):
         self._driver, self._node, self._captured = driver, node, captured
 
     def capture(self) -> Captured:
-        """Returns what the other methods need beside the driver's own capture."""
+        """Records what stopping and starting the node needs beyond the driver's own capture."""
         return {}
 
     @property

@@ -26,7 +26,7 @@ _KEEPS_CHILDREN = re.compile(
 
 
 def why_left_down(node: Node) -> str:
-    """Why nothing is known to restart the node; "" where something would, and where that can't be told."""
+    """Returns why nothing would restart the node after a crash, or "" if something would or may."""
     with suppress(EngineError, psutil.Error):
         match driver := control(node):
             case Docker():

@@ -52,7 +52,6 @@ Unit = dict[str, str]  # its properties
 
 
 def why_not_available(user: bool) -> str:
-    """Why systemd cannot be used on this host; "" where it can."""
     if not shutil.which("systemctl"):
         return "There is no systemctl on this host."
     if not user and not Path("/run/systemd/system").is_dir():
@@ -86,7 +85,7 @@ def run_systemctl(user: bool, *arguments: str) -> str:
 
 
 def start(user: bool, unit: str, *flags: str) -> None:
-    """Starts a unit now, also where it counts as started too often, or waits for its RestartSec.
+    """Starts a unit at once, even if it has hit its start limit or is waiting for its RestartSec.
 
     A plain `start` waits with it, for hours where RestartSec says so.
     """
@@ -98,17 +97,17 @@ def start(user: bool, unit: str, *flags: str) -> None:
 
 
 def is_up(unit: Unit) -> bool:
-    """Whether the unit runs and stays so: one that waits for others to stop before it is still active."""
+    """Returns whether the unit runs and has no pending job, such as a stop that waits for other units."""
     return unit["ActiveState"] == "reloading" or (unit["ActiveState"] == "active" and not unit["Job"])
 
 
 def is_starting(unit: Unit) -> bool:
-    """Whether the unit is on its way up, and does not wait for its RestartSec after a failure."""
+    """Returns whether the unit is starting now, rather than waiting for its RestartSec."""
     return unit["ActiveState"] == "activating" and unit["SubState"] != "auto-restart"
 
 
 def is_lifeline(unit: str) -> bool:
-    """Whether the unit keeps this host reachable."""
+    """Returns whether the unit keeps this host reachable, as sshd and the network do."""
     name = unit.rpartition(".")[0]
     return name in LIFELINES or name.startswith(("systemd-", "user@", "getty@", "serial-getty@"))
 
@@ -126,7 +125,7 @@ def parse_properties(printed: str) -> dict[str, str]:
 
 
 def describe_exit(unit: dict[str, str]) -> str:
-    """How a unit that does not run ended, in words; "" where it was stopped."""
+    """Describes how a unit failed, such as "exit code 1". Returns "" after a normal stop."""
     status = unit["ExecMainStatus"]
     return {
         "oom-kill": "out of memory",
@@ -139,7 +138,7 @@ def describe_exit(unit: dict[str, str]) -> str:
 
 
 def last_exit(unit: Unit) -> tuple[exit_status.Exit, ...]:
-    """The exit of the main process, if there is one. systemd forgets it at the next start."""
+    """Returns the main process's exit as a tuple of one, or (). systemd forgets it at the next start."""
     code, number = int(unit["ExecMainCode"] or 0), int(unit["ExecMainStatus"] or 0)
     if not code:
         return ()
@@ -161,7 +160,7 @@ def pids(group: str) -> list[int]:
 
 
 def folders(group: str) -> list[str]:
-    """The directories that limit the processor time and the memory of a control group, on cgroup v2 or v1."""
+    """Returns the directories with a control group's CPU and memory limits, on cgroup v2 or v1."""
     roots = [GROUPS] if has_only_cgroup_v2() else [GROUPS / "cpu", GROUPS / "memory"]
     return [str(root / group.strip("/")) for root in roots if group.strip("/")]
 
@@ -178,7 +177,7 @@ def has_only_cgroup_v2() -> bool:
 
 
 def is_freezable(group: str) -> bool:
-    """Whether the kernel freezes the group as a whole: on cgroup v2."""
+    """Returns whether the kernel can freeze the whole control group, which needs cgroup v2."""
     return (GROUPS / group.strip("/") / "cgroup.freeze").exists()
 
 
@@ -203,7 +202,7 @@ def group_of(pid: int) -> tuple[bool, str]:
 
 
 def main_pids(user: bool, units: Sequence[str]) -> dict[str, int]:
-    """The main process of each unit that has one. Raises EngineError."""
+    """Maps each running unit to its main pid. Raises EngineError."""
     return {unit["Id"]: pid for unit in show_all(user, units) if (pid := int(unit["MainPID"] or 0))}
 
 

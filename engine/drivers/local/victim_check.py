@@ -53,7 +53,7 @@ def why_not_served_by(node: Node, name: str, pids: Collection[int]) -> str:
 
 
 def why_not_forwarded_to(node: Node, name: str) -> str:
-    """Returns which local server answers the node's address in place of a port forwarder, or ""."""
+    """Returns a message if a local server, not a port forwarder, answers at the node's address, or ""."""
     host, port = node.own_endpoint
     for pid in address_owners.eldest(address_owners.pids_at(host, port)):
         with suppress(psutil.Error):

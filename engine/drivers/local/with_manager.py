@@ -55,7 +55,7 @@ def driver_for_capture(driver: Any, captured: Captured) -> Any:
 
 
 def server_in_container(driver: Any, node: Node) -> Literal["missing", "starting", ""]:
-    """Returns what keeps the server of a running container from working, if a manager in there starts it."""
+    """Returns "missing" or "starting" for a server that a manager in its container starts, or else ""."""
     if not isinstance(driver, Contained):
         return ""
     with suppress(EngineError, psutil.Error):  # a process has just ended

@@ -68,7 +68,7 @@ class LogFiles:
             self._add(path, path, is_new=True)
 
     def _add(self, path: str, link: str, *, is_new: bool) -> bool:
-        """Starts tailing a file, and returns whether it did. `is_new` stands in for an unknown creation time."""
+        """Starts tailing a file, and returns whether it did. `is_new` applies if its age is unknown."""
         if (key := key_of(link)) is None or key in self._tails:
             return False
         if len(self._tails) >= MAX_LOG_FILES:
@@ -135,12 +135,12 @@ class LogFiles:
         return next(iter([*names, *self._unknown_writers(tail, sharing)]), "")
 
     def _unknown_writers(self, tail: Tail, sharing: Sequence["LogFiles"]) -> list[str]:
-        """The names of the processes that belong to no node of the run."""
+        """Returns the names of the file's writers that belong to no node of the run."""
         strangers = {} if tail.path in self._named else self._strangers.get(tail.path, {})
         return [name for pid, name in strangers.items() if not any(pid in files._pids for files in sharing)]
 
     def _is_only_reader_in_language(self, tail: Tail, sharing: Sequence["LogFiles"]) -> bool:
-        """Returns whether no other writer of the file may use this service's language, and this is its first node."""
+        """Returns whether this is its service's first node, and no other writer may use its language."""
         if self._unknown_writers(tail, sharing) or not all(files.language for files in sharing):
             return False
         peers = [files for files in sharing if files.service == self.service]

@@ -71,7 +71,7 @@ class NodeLogs:
 
     @property
     def missing(self) -> str:
-        """Why no log has been read, and what to do."""
+        """Returns why no log has been read and what to do about it, or "" if one has."""
         of_stream = self._stream and (
             self._stream.problem or "The log did not open in time. Try a longer run."
         )
@@ -94,11 +94,11 @@ class NodeLogs:
         yield from self._files.read()
 
     def only_language(self, source: str) -> str:
-        """The language whose tracebacks alone are the node's, if another service writes to that file too."""
+        """Returns the node's language if only that tells its tracebacks apart in a shared file, or ""."""
         return self._files.language if source in self._files.shared else ""
 
     def only_pids(self, source: str) -> list[int] | None:
-        """The node's processes, if only a pid tells its messages in that file from those of another service."""
+        """Returns the node's pids if only those tell its messages apart in a shared file, or None."""
         return self._pids if source in self._files.shared_by_pid else None
 
     @property

@@ -45,7 +45,7 @@ def _has_flag(link: str, flags: int) -> bool:
 
 
 def find_open_logs(pids: Sequence[int]) -> Iterator[tuple[str, str]]:
-    """Yields (path, /proc link) of each open log. A child's stdout needs a log's name, as it may be a dump."""
+    """Yields (path, /proc link) of each open log. A child's stdout counts only if named like a log."""
     for pid in pids:
         for link, path in descriptors(pid).items():
             number = int(os.path.basename(link))
@@ -57,7 +57,7 @@ def find_open_logs(pids: Sequence[int]) -> Iterator[tuple[str, str]]:
 
 
 def find_pm2_logs(pid: int, port: int | None) -> list[tuple[str, str]]:
-    """The files to which pm2 writes the output of an app. Raises EngineError."""
+    """Returns (path, /proc link) of each file that pm2 writes the app's output to. Raises EngineError."""
     if (manager := pm2.find(pid, port)) is None:
         return []
     apps = [app for app in pm2_daemon.apps(manager.socket) if app.id in manager.ids]
@@ -67,7 +67,7 @@ def find_pm2_logs(pid: int, port: int | None) -> list[tuple[str, str]]:
 
 
 def expand_log_pattern(pattern: str) -> list[str]:
-    """The files that an entry of `logs` names, the latest first. Never one with chaosboard's own secrets."""
+    """Returns the files that match a `logs` entry, newest first, never one with chaosboard's secrets."""
     pattern, found = os.path.expanduser(pattern), {}
     for path in [pattern] if os.path.exists(pattern) else islice(glob.iglob(pattern), MAX_MATCHES):
         with suppress(OSError):
@@ -83,7 +83,7 @@ def expand_log_pattern(pattern: str) -> list[str]:
 
 
 def map_open_files() -> dict[str, list[tuple[int, str]]]:
-    """By path, the pid and link of each process that has the file open and also has a socket, as services do."""
+    """Maps each open file to (pid, /proc link) of its holders that have a socket, as services do."""
     holders: dict[str, list[tuple[int, str]]] = {}
     for pid in psutil.pids():
         held = descriptors(pid)
@@ -95,7 +95,7 @@ def map_open_files() -> dict[str, list[tuple[int, str]]]:
 
 
 def find_unrelated_writers(holders: Sequence[tuple[int, str]], family: Sequence[int]) -> dict[int, str]:
-    """The holders that write to the file and are no member, supervisor or copy of the family, with their names."""
+    """Maps pid to name for the file's writers that are not the node, its supervisor or a copy of it."""
     related = {*family, *processes.ancestors(family[0])} - {os.getpid()}
     writers = {
         pid for pid, link in holders if pid not in related and _has_flag(link, os.O_WRONLY | os.O_RDWR)

@@ -85,7 +85,7 @@ class LogStream:
                 self._interrupt = None
 
     def body(self, response: Any) -> Iterator[bytes]:
-        """The body of a urllib3 response, as it arrives."""
+        """Yields a urllib3 response's body as it arrives, until it ends or `close` interrupts it."""
         with response:
             if response.isclosed():
                 return
@@ -126,7 +126,7 @@ class LogStream:
 
 
 def lines_of(source: str, body: Iterable[bytes]) -> Iterator[tuple[str, bytes]]:
-    """The lines of `body` as messages of `source`. A very long line comes in parts."""
+    """Yields (source, line) for each line of `body`. A very long line comes in parts."""
     rest = b""
     for data in body:
         *lines, rest = (rest + data).split(b"\n")

@@ -78,7 +78,7 @@ class Tail:
             yield Chunk(self.path, text, at, 0 if start else skipped)
 
     def read_end(self, size: int) -> Iterator[Chunk]:
-        """The whole lines within the last `size` bytes."""
+        """Yields the whole lines within the file's last `size` bytes."""
         with suppress(OSError), open(self._reopen(), "rb") as file:
             self._offset = max(0, file.seek(0, os.SEEK_END) - size)
             self._last, self._is_within_line = b"", self._offset > 0
@@ -104,7 +104,7 @@ class Tail:
         return self._open(self.link)
 
     def _read_appended(self) -> tuple[bytes, int, int]:
-        """The new bytes, when the last was written, and about how many lines before them were skipped."""
+        """Returns (new bytes, monotonic ns of the last write, estimated number of skipped lines)."""
         file, before = self._reopen(), self._read_at
         try:
             self._read_at, status = now_ns(), os.fstat(file)

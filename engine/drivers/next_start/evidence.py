@@ -16,7 +16,7 @@ VARIABLE = re.compile(r"\$[({]?(\w+)[)}]?")
 
 
 def why_not_persistent(node: Node, words: Sequence[str], read: parser.Reader) -> str:
-    """Returns a sentence unless the command with these words turns on the setting with which the server keeps its data."""
+    """Returns a warning if the command `words` doesn't turn on the server's persistence, or else ""."""
     facts = kinds.facts_of(node.kind)
     if not facts._persistence:
         return ""
@@ -50,7 +50,7 @@ def named_directories(node: Node, words: Sequence[str], read: parser.Reader, cwd
 
 
 def why_not_stored(node: Node, named: Sequence[str], mounts: Mapping[str, str]) -> str:
-    """Returns a sentence unless the node's data is on mounts that outlast it. Raises EngineError.
+    """Returns a warning if the node's data is on a mount that ends with it, or "". Raises EngineError.
 
     `mounts` has each mount point, with ROOT. Its value is "" if the mount lasts, and else says what the mount is.
     Without `named` directories, those that the images of its kind use count.

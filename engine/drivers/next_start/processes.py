@@ -45,7 +45,7 @@ def _name(pid: int) -> str:
 
 
 def _commands(captured: Captured) -> list[list[str]]:
-    """Returns the command with which chaosboard starts the process, and that of a supervisor, which may be first."""
+    """Returns the commands that may restart the process: chaosboard's, and that of its supervisor."""
     own: list[str] = captured["how"]["argv"] if captured["how"] else []
     if not (captured["manager"] or successors.supervisor_of(captured["place"])):
         return [own]

@@ -37,7 +37,7 @@ class Meter:
 
     @property
     def pause(self) -> float:
-        """The seconds that the source needs between two samples."""
+        """Returns the seconds to wait between two samples."""
         return self._source.pause if self._source else 0.0
 
     def sample(self, node: Node) -> Sample | None:
@@ -93,6 +93,6 @@ def _meter_for_remote_run(key: str) -> Meter:
 
 
 def serve(node: Node) -> Json | None:
-    """Reads the counters for another host."""
+    """Returns the node's CPU and memory counters as JSON, for a run on another host."""
     counters = _meter_for_remote_run(key_of(node)).counters(node)
     return asdict(counters) if counters else None

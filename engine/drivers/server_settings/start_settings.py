@@ -47,7 +47,7 @@ def launch_settings(launch: Launch) -> list[str]:
 
 
 def of_unit(user: bool, name: str) -> list[str]:
-    """Returns the settings of the unit's next start. Its process may differ, as after `galera_new_cluster`."""
+    """Returns the settings of the unit's next start. They may differ from the running process's."""
     properties = "--property=ExecStart,Environment,EnvironmentFiles"
     lines = systemctl.run_systemctl(user, "show-environment").splitlines()
     for line in systemctl.run_systemctl(user, "show", properties, "--", name).splitlines():
@@ -79,7 +79,7 @@ def process_settings(pid: int, root: str, cwd: str) -> list[str]:
 
 
 def read_file(folder: str, file: str) -> str | None:
-    """Reads a file of this host, or all that match a pattern."""
+    """Returns the text of a file, or of all that match a `*` pattern. Returns None if unreadable."""
     path = Path(folder, file)
     paths = sorted(map(Path, glob.glob(str(path)))) if "*" in file else [path]
     with suppress(OSError):
@@ -89,7 +89,7 @@ def read_file(folder: str, file: str) -> str | None:
 
 
 def read_number(node: Node, name: str, default: int | None = None) -> int | None:
-    """The setting whose name has this pattern, if the node was started with it on this host.
+    """Returns the numeric start setting that matches the pattern `name`, or None if it is unknown.
 
     Returns `default` only if the server itself was seen, with all of its configuration files.
     """

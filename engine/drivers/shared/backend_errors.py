@@ -10,7 +10,7 @@ from engine.state import PART
 
 
 def at_url(url: str) -> str:
-    """Returns ` at URL` for a sentence, or "" where a run may record it."""
+    """Returns " at URL" for an error message, or "" during a run, since its report may be shared."""
     return "" if _is_recorded() else f" at {url}"
 
 

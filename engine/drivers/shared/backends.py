@@ -67,7 +67,7 @@ def pin_service(service: Target) -> Target:
 
 
 def repin_service(service: Target) -> Target:
-    """Follows a context that points elsewhere now, and replaces a missing one with the current context."""
+    """Stores the service's engine or cluster address anew if its context has changed or is missing."""
 
     def drop_stale_pins(driver: str, params: Json) -> Json:
         bare = _without(params, _PINS)
@@ -78,7 +78,7 @@ def repin_service(service: Target) -> Target:
 
 
 def without_outdated_addresses(service: Target, earlier: Target) -> Target:
-    """Drops the address that `earlier` has stored wherever a person has entered another context beside it."""
+    """Drops the stored engine or cluster address where the user has changed the context since `earlier`."""
     known = [_backend(driver, params) for driver, params in _backend_settings(earlier)]
 
     def drop(driver: str, params: Json) -> Json:
@@ -92,7 +92,7 @@ def without_outdated_addresses(service: Target, earlier: Target) -> Target:
 
 
 def inherit_backend(service: Target, earlier: Target) -> Target:
-    """Gives the backend of `earlier` to the nodes or the selector of `service` that name no other."""
+    """Copies the engine or cluster of `earlier` to the service's nodes or selector that name none."""
 
     def inherit(driver: str, params: Json) -> Json:
         own = _backend(driver, params)
@@ -128,7 +128,7 @@ def statuses(service: Target) -> list[Status]:
 
 
 def why_changed(service: Target) -> str:
-    """Why a backend to which the service is pinned can't get a fault; "" if all can."""
+    """Returns why the service's stored Docker engine or cluster can't be used any more, or ""."""
     return next(
         (f"{one.problem} {one.remedy}".strip() for one in statuses(service) if one.is_pinned and one.problem),
         "",

@@ -37,7 +37,7 @@ class Selector(ABC):
         return self.nodes(known)
 
     def why_incomplete(self, found: Sequence[Node]) -> str:
-        """Which of the names that it lists match none of the nodes `found`; "" where all match."""
+        """Returns a message if a name that the selector lists matches none of the nodes `found`, or ""."""
         return ""
 
     def unwanted(self, known: Sequence[Node]) -> set[str]:
@@ -76,15 +76,15 @@ class Driver:
     finder: ClassVar[type[Selector] | None] = None  # the selector of nodes that this driver controls
 
     def offers(self, capability: type) -> bool:
-        """Whether this driver has the methods of the capability."""
+        """Returns whether this driver implements the capability's methods."""
         return issubclass(type(self), capability)  # Python keeps this answer, but not that of isinstance
 
     def others(self) -> list[tuple[str, "Driver"]]:
-        """Further drivers that reach the same node, with their names."""
+        """Returns (name, driver) of further drivers that reach the same node."""
         return []
 
     def acting(self, needs: Needs) -> "Driver":
-        """The driver that injects a fault with these needs on the host of the node."""
+        """Returns the driver that injects a fault with these needs on the node's own host."""
         return self
 
     def why_not_offered(self, capability: type) -> str:
@@ -92,27 +92,27 @@ class Driver:
         return ""
 
     def defers(self, capability: type) -> bool:
-        """Whether the capability is used only where the node has no other way to inject the fault."""
+        """Returns whether to use this capability only if the node has no other way to inject the fault."""
         return False
 
     def mechanism_for(self, how: PacketDisturbance) -> str:
-        """What disturbs the traffic, for the report: `link proxy`; "" for a driver that disturbs none."""
+        """Names what disturbs the traffic, such as `link proxy`, for the report. It is "" if nothing does."""
         return ""
 
     def error_for(self, node: Node, capability: type) -> Refused:
-        """The error for a capability that has a `why_not_offered`."""
+        """Returns the error to raise if `why_not_offered` has a reason against this capability."""
         return Refused(f"{node.name}: {self.why_not_offered(capability)}")
 
     def privileges(self, where: str) -> list[Privilege]:
-        """What the driver has chaosboard do with its own rights, on this host or another one."""
+        """Lists the driver's settings that use chaosboard's own rights, on this host or another."""
         return parameters.privileges(self, where)
 
     def starts(self) -> bool:
-        """Whether `prepare` may start a program that people named."""
+        """Returns whether `prepare` may start a program that the user has configured."""
         return False
 
     def why_not_start(self) -> str:
-        """Why that program cannot be started; "" where it can, or where only another host knows."""
+        """Returns why the configured program can't be started, or "" if it can or only another host knows."""
         return ""
 
     def prepare(self, node: Node) -> bool:
@@ -131,11 +131,11 @@ class Driver:
         return []
 
     def why_not_inject(self, node: Node) -> str:
-        """Why no fault may be injected into the node: it is protected, or not found; "" where one may."""
+        """Returns why the node can't get a fault, as when it is protected or not found, or ""."""
         return ""
 
     def why_unreachable(self, node: Node) -> str:
-        """Why this host may have no way to a node that does not answer, and what to do; "" where nothing is known."""
+        """Returns a likely reason and remedy if this host can't reach the node, or "" if none is known."""
         return ""
 
     def why_not_restart(self, node: Node) -> str:
@@ -143,12 +143,12 @@ class Driver:
         return ""
 
     def why_not_disturb(self, node: Node, how: LinkDisturbance) -> str:
-        """Why a driver of links cannot do what `how` says to the link of `node`; "" where it can."""
+        """Returns why this driver can't apply the disturbance `how` to the node's link, or ""."""
         return ""
 
     @classmethod
     def can_disturb(cls, how: LinkDisturbance) -> bool:
-        """Whether a driver of links can do what `how` says to any node at all."""
+        """Returns whether this driver supports the link disturbance `how` on any node at all."""
         return True
 
     def stops_instead(self, signal: str) -> str:
@@ -164,19 +164,19 @@ class Driver:
         return False
 
     def liveness_probe(self, node: Node) -> Json:
-        """The `probe` that may restart the node, and its `patience` in seconds; empty for none. Raises EngineError."""
+        """Returns the node's liveness `probe` and its `patience` in seconds, or {}. Raises EngineError."""
         return {}
 
     def may_restart_unhealthy(self, node: Node) -> bool:
-        """Whether something that shows no `liveness_probe` may restart the node for its health. Raises EngineError."""
+        """Returns whether anything but a liveness probe may restart an unhealthy node. Raises EngineError."""
         return False
 
     def remedy_for(self, capabilities: Sequence[type]) -> str:
-        """The change of its parameters that would give the node these capabilities; "" where none would."""
+        """Returns how to change the driver's parameters so that it offers these capabilities, or ""."""
         return ""
 
     def prepare_signal(self, captured: Captured, signal: str) -> None:
-        """Reaches the node before the fault, where that takes time. Raises Refused where the signal can't be sent."""
+        """Does slow preparations for a signal ahead of the fault. Raises Refused if it can't be sent."""
 
     def pinned(self, node: Node) -> Node:
         """Returns the node with defaults resolved that another host can't, such as its container. Raises EngineError."""
@@ -191,7 +191,7 @@ class Driver:
         return ""
 
     def footprint(self, node: Node) -> Footprint:
-        """The process, unit, container or pod that the parameters mean now. Raises EngineError."""
+        """Identifies the process, unit, container or pod that a fault would hit now. Raises EngineError."""
         return Footprint()
 
     def life(self, node: Node, before: str) -> Life | None:
@@ -206,7 +206,7 @@ class Driver:
         return None
 
     def why_not_running(self, node: Node) -> str:
-        """Why the node does no work now, as in `paused`; "" while it runs. It is asked many times a second.
+        """Returns why the node does no work now, such as "paused", or "". It is called many times a second.
 
         Raises EngineError where that can't be found out.
         """
@@ -216,7 +216,7 @@ class Driver:
         )
 
     def works(self, node: Node, captured: Captured) -> ReadBack:
-        """Whether a node that was started again works; by default, whether it runs."""
+        """Verifies that a restarted node works. By default, it only checks that the node runs."""
         running: Callable[..., ReadBack] = getattr(self, "running")  # noqa: B009 - of the capabilities that need this
         return running(node, captured)
 
@@ -238,7 +238,7 @@ def control(node: Node) -> Driver | None:
 
 @host_snapshot.once
 def drivers_of(node: Node) -> list[tuple[str, Driver]]:
-    """All drivers that act on `node`: the one that controls it, those of its kind, the proxy on its link."""
+    """Returns (name, driver) of all drivers that can act on the node, with its own driver first."""
     drivers: list[tuple[str, Driver]] = []
     if (own := control(node)) is not None:
         drivers += [(node.control, own), *own.others()]

@@ -122,7 +122,7 @@ def _open_links() -> dict[str, str]:
 
 
 def _bypasses_links(pids: list[int], links: dict[str, str]) -> bool:
-    """Whether the processes have connections to the ports behind the links, and none to the links."""
+    """Returns whether the processes connect only to the servers behind the proxy links, not to the links."""
     own, behind = ({split_address(a.removeprefix(UDP))[1] for a in ends} for ends in (links, links.values()))
     with suppress(OSError), closing(Sockets()) as sockets:
         called = {f"socket:[{s.inode}]": ends.destination_port for ends, s in sockets.open_to(own | behind)}
@@ -132,7 +132,7 @@ def _bypasses_links(pids: list[int], links: dict[str, str]) -> bool:
 
 
 def _also_calls_directly(pids: list[int], links: dict[str, str], to: Destination) -> bool:
-    """Whether the processes have a connection to a node without a link, as to a broker that another one advertises."""
+    """Returns whether the processes call a node of `to` that has no proxy link, such as another broker."""
     linked = {split_address(a.removeprefix(UDP))[1] for a in (*links, *links.values())}
     known = (split_address(normalize_address(address)) for address in to.addresses)
     others = {(pack_address(host), port) for host, port in known if port not in linked}

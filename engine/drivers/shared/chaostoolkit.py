@@ -83,9 +83,9 @@ def check(calls: Sequence[ActionCall], configuration: dict[str, str], seconds: f
 
 
 def run(call: ActionCall, configuration: dict[str, str], seconds: float, mark: str = "") -> Any:
-    """What the function returns; raises EngineError where it fails or does not end within `seconds`.
+    """Calls the action and returns its result. Raises EngineError if it fails or exceeds `seconds`.
 
-    With a `mark` its processes can be found and ended by it, see `engine.host.actor.end`.
+    A `mark` lets `engine.host.actor.end` find and end its processes.
     """
     check_allowed(call["function"])
     return _run_in_child({"do": "run", "calls": [call], "configuration": configuration}, seconds, mark)[
@@ -94,7 +94,7 @@ def run(call: ActionCall, configuration: dict[str, str], seconds: float, mark: s
 
 
 def look(call: ActionCall, tolerance: Any, configuration: dict[str, str], seconds: float) -> tuple[bool, Any]:
-    """Whether what the function returns is within the tolerance, in Chaos Toolkit's sense; and what it is."""
+    """Calls a Chaos Toolkit probe, and returns (whether its result is within the tolerance, the result)."""
     check_allowed(call["function"])
     message: Message = {"do": "look", "calls": [call], "configuration": configuration, "tolerance": tolerance}
     answer = _run_in_child(message, seconds)

@@ -20,13 +20,9 @@ from engine.target.capabilities import Captured
 def capture(node: Node, packets: Captured) -> Captured:
     """Returns the electors, such as Sentinels, that a partition must block, each with its `pid` or `host`.
 
-    One that shares its host with the node, or with a node on the same side, stays on that side. On the node's host, its
-    ports join the `manager_ports`, so that it can't learn of a failover from the other side. Raises Refused if most stay
-    in touch with the node.
-
-    One that shares its host with the node, or with a node on the same side, stays on that side.
-    On the node's host, its ports join the `manager_ports`, so that it can't learn of a failover from the other side.
-    Raises Refused if that leaves most of them in touch with the node.
+    An elector that shares a host with the node, or with a node on its side, is not blocked. On the node's host, its ports
+    join `manager_ports`, so that it can't learn of a failover from the other side. Raises Refused if most electors stay
+    unblocked.
     """
     if packets.get("between") == "all":  # that blocks every caller
         return {"electors": []}
@@ -54,7 +50,7 @@ def capture(node: Node, packets: Captured) -> Captured:
 
 
 def _has_own_address(elector: Elector, packets: Captured) -> bool:
-    """Whether a block of its address hits only what the partition is meant to hit."""
+    """Returns whether the elector's address can be blocked without cutting off anything else by mistake."""
     if elector.host in packets["mine"] or ipaddress.ip_address(elector.host).is_loopback:
         return False
     is_with_peer = any(elector.host in addresses for addresses in packets["peers"].values())
@@ -62,7 +58,7 @@ def _has_own_address(elector: Elector, packets: Captured) -> bool:
 
 
 def _find_elector_pids(electors: Sequence[Elector], packets: Captured) -> dict[str, int]:
-    """By id, the pids of the electors in the node's network. A proxy that carries their calls is not one."""
+    """Maps the id of each elector in the node's network to its pid. Skips proxies that carry their calls."""
     ids = {(segments.pack_address(elector.host), elector.port): elector.id for elector in electors}
     with closing(networks.inside(networks.path(packets["namespace"]), Sockets)) as sockets:
         calls = list(sockets.open_to(packets["ports"]))

@@ -85,7 +85,7 @@ def refuse_unseen_standbys(node: Node, pid: int, captured: Captured) -> None:
 
 
 def _count_standbys(node: Node, server: LocalServer) -> int | None:
-    """Asks in the protocol of the server that runs, since the service may have been added as plain TCP."""
+    """Counts the standbys in the running server's own protocol, as the service's type may be plain TCP."""
     cls = roles_of(server.kind)
     return cls(node.connection).count_standbys(node.own_address) if cls else None
 
@@ -98,7 +98,7 @@ def _unchecked_standbys_error(node: Node, standbys: int) -> Refused:
 
 
 def safe_start_command(captured: Captured, argv: list[str] | None) -> list[str] | None:
-    """The command that starts the node without making a second leader. `argv` is None where it can't be changed.
+    """Returns a start command that makes no second leader. `argv` is None if it can't be changed.
 
     Raises Refused where the node must stay down.
     """
@@ -140,7 +140,7 @@ def _adapt_to_successor(
 
 
 def ask_succession(captured: Captured) -> Captured:
-    """Returns the address of the follower that was `promoted`, or else the `doubt` that one may be. Both may be ""."""
+    """Asks who took over. Returns the `promoted` follower's address, and a `doubt` if some are silent."""
     led, silent = captured["led"], []
     if (cls := roles_of(led["kind"])) and not (roles := cls.of(led)).rejoins:
         held = [normalize_address(address) for address in captured.get("held", ())]
@@ -162,12 +162,12 @@ def note_succession(captured: Captured, succession: Captured | None) -> None:
 
 
 def awaits_answer(captured: Captured) -> bool:
-    """Returns whether a remote host has left its node down, and can do nothing until it is told more."""
+    """Returns whether a remote host keeps its node down until it learns if a follower was promoted."""
     return bool(captured.get("doubt")) and "left_down" in captured
 
 
 def demote_started(captured: Captured, node: Node, started: ReadBack) -> ReadBack:
-    """Demotes a node that this host had to start with its unchanged command, beside its successor."""
+    """Makes a restarted former leader follow its successor, if its start command could not do that."""
     leader = captured.get("to_demote_for")
     return _demote(captured["led"], leader, node, started) if leader and started.gone else started
 

@@ -117,7 +117,7 @@ class FoundProcess(Driver):
     def _find_even_if_port_closed(self, node: Node) -> Identity:
         """Returns the node's process, also if it has closed its port for a while. Raises Unreachable.
 
-        The note is a file, since the port may already be closed when another run first asks.
+        It remembers the last listener in a file, since the port may be closed when another run first asks.
         """
         if self.port is None:
             return identity(self.find(node))
@@ -146,7 +146,7 @@ class FoundProcess(Driver):
         return eldest[0]
 
     def _identifying_command(self) -> list[str]:
-        """Returns the same words whether or not the command is sealed. A rollback goes on without the key."""
+        """Returns the command with its secrets decrypted, or as it is if the key is missing, as in a rollback."""
         try:
             return reveal_arguments(self.command)
         except Refused:
@@ -203,7 +203,7 @@ class FoundProcess(Driver):
         return heirs(hashlib.sha256(json.dumps(ways).encode()).hexdigest()[:16])
 
     def _pid_or_replacement(self, pid: int) -> int:
-        """`pid`, or the one that is recorded in its place; 0 where neither runs."""
+        """Returns `pid` if it runs, or else the pid of its recorded replacement, or 0."""
         process = _identity_or_none(pid)
         known = state.read(self._replacement_file()) or {}
         if status(process) != "gone" and process != known.get("old"):
@@ -213,7 +213,7 @@ class FoundProcess(Driver):
         return process["pid"] if status(process) != "gone" else 0
 
     def _replacement_file(self) -> Path:
-        """The file that tells who took the place of a process given by its pid."""
+        """Returns the file that records which process has replaced the configured pid."""
         return state.root() / "started" / f"{self.pid}.json"
 
     def _remember(self, old: Identity, new: Identity) -> None:
@@ -239,7 +239,7 @@ class FoundProcess(Driver):
         return (self, captured["address"]) if self.port and "address" in captured else self
 
     def _record_replacement(self, captured: Captured, new: Identity) -> None:
-        """Records that `new` runs in the place of the captured process, where `find` would not see it."""
+        """Records that `new` has replaced the captured process, so that it can be found again."""
         if self.pid is not None:
             known = state.read(self._replacement_file()) or {"old": captured["family"][0]}
             with contextlib.suppress(Unreachable):  # one that goes to the background ends at once
@@ -282,7 +282,7 @@ def _listener(node: Node, port: int) -> int:
 
 
 def _users_at(ips: Iterable[str], port: int) -> set[int]:
-    """Returns the users whose sockets listen there. The kernel shows these, but not the processes of others."""
+    """Returns the uids that listen at these addresses. Unlike pids, these are visible for all users."""
     if not (sockets := address_owners.sockets_at(ips, port)):
         return set()
     tables = [table.read_text() for table in Path("/proc/self/net").glob("tcp*")]
@@ -291,7 +291,7 @@ def _users_at(ips: Iterable[str], port: int) -> set[int]:
 
 
 def _is_unreadable(file: Path) -> bool:
-    """Whether the file may be there, but closed to this user."""
+    """Returns whether this user lacks the permission to read the file, which may exist."""
     try:
         file.stat()
     except (OSError, ValueError) as error:

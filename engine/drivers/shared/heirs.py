@@ -28,7 +28,7 @@ class Heirs:
         return {pid for pid, node in self._claims() if node == self._node}
 
     def _claims(self) -> Iterator[tuple[int, str]]:
-        """Each pid with its node. Removes the claims of processes that have ended."""
+        """Yields (pid, node) of each claim, and deletes the claims on processes that have ended."""
         for claim in self._folder.glob("*-*-*"):
             pid, started, node = claim.name.split("-")
             if status({"pid": int(pid), "started": int(started)}) == "gone":

@@ -80,11 +80,8 @@ def connection_rules(
 ) -> dict[str, str]:
     """Returns an nftables table that blocks the `fixed` flows and the TCP connections that an actor lists.
 
-    New connections to `place.ports` go to its queue, and so do all that the `users` open. With `passing`, the `fixed`
-    flows spare these addresses, and the TCP connections within this host.
-
-    New connections to `place.ports` go to its queue, and so do all that the `users` open.
-    With `passing`, the `fixed` flows spare these addresses, and the TCP connections within this host.
+    New connections to `place.ports` go to the actor's queue, and so do all that the `users` open. With `passing`, the
+    `fixed` flows spare these addresses, and the TCP connections within this host.
     """
     lines, picked = [nft.lease(seconds)], _exemption_rules(place)
     for version, word in ((4, "ip"), (6, "ip6")):
@@ -125,7 +122,7 @@ def _flow_match(flow: Flow) -> str:
 
 
 def queue_rules(place: Place, between: str, direction: str, rank: int, peer_ports: Sequence[int]) -> str:
-    """The body of a table that queues each TCP or UDP packet of `place` once, except those of handshakes.
+    """Returns an nftables table that queues each TCP or UDP packet of `place` once, except handshakes.
 
     All TCP packets at `peer_ports` are queued too, since only the actor can tell whose they are.
     """
@@ -224,12 +221,12 @@ def _hit_rules(how: PacketDisturbance) -> str:
 
 
 def _non_handshake_rules(chain: str) -> str:
-    """The rules that send on all TCP and UDP packets but those that open a connection."""
+    """Returns nftables rules that send all TCP and UDP packets to `chain`, except TCP handshakes."""
     return f"tcp flags & syn == 0 goto {chain}; meta l4proto udp goto {chain};"
 
 
 def _loopback_client_rules(place: Place, device: str, ends: str) -> list[str]:
-    """Rules for the clients on the loopback device. `ends` has d for packets to the node, and s for those from it."""
+    """Returns rules for clients on loopback. In `ends`, d selects packets to the node, and s those from it."""
     matches = (match for end in ends for match in _port_matches(place.forwarded, end) if match)
     return [f'{device} "lo" {nft.LEASED} {match}goto hurt;' for match in matches]
 

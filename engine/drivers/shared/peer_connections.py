@@ -106,7 +106,7 @@ class _Route:
         return self.opener.pids
 
     def owned(self, inodes: Collection[int]) -> set[int]:
-        """Returns the sockets of the opener among these. It is recognized at its first call after a restart."""
+        """Returns those of the sockets that the calling node owns, also right after it has restarted."""
         if newcomers := self.opener.newcomers():
             for pid in set(self._caller(newcomers).owners(inodes).values()):
                 self.opener.examine(pid)

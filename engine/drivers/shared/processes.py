@@ -10,9 +10,9 @@ from engine.records.causes import Cause
 
 
 def wait_until(done: Callable[[], object], seconds: float, interval: float = 0.01) -> bool:
-    """Whether `done` came true in time; it is asked every `interval` seconds.
+    """Polls `done` every `interval` seconds, and returns whether it became true within `seconds`.
 
-    A question that reads all processes is asked less often, so that it leaves the processor to the node.
+    A `done` that uses much CPU time is polled less often, to leave the processor to the node.
     """
     end, used = time.monotonic() + seconds, time.thread_time()
     while not done():
@@ -24,7 +24,7 @@ def wait_until(done: Callable[[], object], seconds: float, interval: float = 0.0
 
 
 def not_running(detail: str = "") -> str:
-    """The answer of `why_not_running` for a node without a process."""
+    """Returns the status text "not running", followed by the detail if there is one."""
     return f"{Cause.NOT_RUNNING}: {detail}" if detail else Cause.NOT_RUNNING.value
 
 

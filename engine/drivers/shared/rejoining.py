@@ -28,7 +28,7 @@ class Rejoin(ABC):
 
     @abstractmethod
     def command(self, captured: Captured, argv: list[str]) -> list[str]:
-        """The command that starts the node now. Raises Refused while the node must wait for another one."""
+        """Returns the command that starts the node now. Raises Refused while it must wait for another node."""
 
     @abstractmethod
     def read_back(self, captured: Captured, process: ReadBack) -> ReadBack: ...

@@ -41,9 +41,9 @@ class RestartableProcess(FoundProcess):
         captured["supervised"] = bool(supervisor)
 
     def signal(self, captured: Captured, signal: str) -> None:
-        """Signals all processes of the node, and waits for their end: a large process takes a while to free its memory.
+        """Signals all processes of the node, and waits for their end, which is slow if they are large.
 
-        Raises Refused for one that could not be started again where it was; then nothing is done.
+        Raises Refused, without a signal, if the node's network namespace would vanish with them.
         """
         self._check_namespace_survives(captured)
         captured["killed"] = processes.ticks()
@@ -79,7 +79,7 @@ class RestartableProcess(FoundProcess):
         captured["killed"] = processes.ticks()
 
     def start(self, node: Node, captured: Captured) -> None:
-        """Starts the node again where it does not run, and its supervisor, if any, does not start it in time.
+        """Starts the node if it is down and no supervisor starts it in time.
 
         A node with a manager is left to it, and a former leader is never started as a second one.
         Idempotent; a killed process that still ends does not count.
@@ -145,7 +145,7 @@ class RestartableProcess(FoundProcess):
         captured["start_tried"] = True
 
     def _has_pid_file(self, captured: Captured) -> bool:
-        """Returns False while a new process may still write its pid file, and then writes it if needed."""
+        """Returns False while a new process may still write its pid file. After that time, writes it if needed."""
         if not (patience := captured.get("pid_file_patience")):
             return True
         new = starting.noted_if_running(self._pid_file_path())
@@ -153,7 +153,7 @@ class RestartableProcess(FoundProcess):
         return pid_files.settle(self._pid_file_path(), successors.SETTLED if serves else patience)
 
     def _start_unit(self, captured: Captured) -> None:
-        """Has systemd start its unit: a process that we started would not belong to it."""
+        """Starts the node through systemd, since a process that chaosboard starts would be outside its unit."""
         user, unit = captured["unit"]
         dependents.start(captured.get("dependents"))
         systemctl.start(user, unit)
@@ -172,9 +172,7 @@ class RestartableProcess(FoundProcess):
     ) -> None:
         """Starts the node with changed variables (None removes one), behind the command prefix `before`.
 
-        The prefix runs with the rights of chaosboard, which are dropped after it.
-
-        What comes before runs with the rights of chaosboard, which are dropped after it.
+        The prefix runs with chaosboard's rights, which are dropped after it.
         """
         how: respawn.Launch | None = captured["how"]
         if not how:
@@ -270,7 +268,7 @@ class RestartableProcess(FoundProcess):
         return self._still_starting(captured) or self._find_unrecorded_replacement(captured)
 
     def _accept_manager_pid(self, pid: int, captured: Captured) -> int:
-        """`pid`, if the manager has started it in the place of the captured one; else 0. Pid files are left to the manager."""
+        """Returns `pid` if it replaces the captured process, or else 0. Leaves pid files to the manager."""
         if pid in (0, captured["family"][0]["pid"]):
             return 0
         if self.pid is not None and self._pid_or_replacement(self.pid) != pid:
@@ -279,7 +277,7 @@ class RestartableProcess(FoundProcess):
         return pid
 
     def _find_unrecorded_replacement(self, captured: Captured) -> int:
-        """The pid of a successor whose starter was killed before it could record it; 0 where there is none."""
+        """Returns the pid of a replacement whose starter was killed before it could record it, or 0."""
         old = captured["family"][0]
         if not captured["how"]:
             return 0

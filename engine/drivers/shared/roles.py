@@ -22,7 +22,7 @@ class Roles(Connected, ABC):
         return [peer for peer in peers if ask_or_none(self.leads, peer) is False]
 
     def arguments(self, argv: list[str], leader: str) -> list[str] | None:
-        """Returns the command to follow `leader`, or to lead if that is "". Returns None if none can."""
+        """Returns `argv` changed to follow `leader`, or to lead if that is "". Returns None if impossible."""
         return None if leader else argv
 
     def count_standbys(self, address: str) -> int | None:
@@ -35,7 +35,7 @@ class Roles(Connected, ABC):
 
     @property
     def rejoins(self) -> bool:
-        """Whether the leader that `followers` saw follows its successor by itself when it is started unchanged."""
+        """Returns whether a former leader follows its successor by itself when it is restarted unchanged."""
         return False
 
     def rejoined(self) -> ReadBack:

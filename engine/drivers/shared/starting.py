@@ -34,7 +34,7 @@ def noted_if_running(key: object) -> Identity | None:
 
 
 def find_background_child(script: Identity) -> int:
-    """The eldest process in the session of a script that has ended, which it started in the background; or 0."""
+    """Returns the pid of the oldest process that an ended script has left in its session, or 0."""
     found = []
     for pid in psutil.pids():
         with suppress(OSError, Unreachable):

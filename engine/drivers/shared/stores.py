@@ -61,19 +61,19 @@ def scope_of(driver: object, user: str, database: str, connection: Connection) -
 
 
 def starting_point(driver: Sessions, captured: Captured) -> Captured:
-    """Returns an update of `captured` that marks the sessions so far as older than the setting."""
+    """Returns entries for `captured` that tell earlier sessions from those opened during the fault, or {}."""
     return driver.starting_point(captured) if isinstance(driver, _SetsWholeServer) else {}
 
 
 def exposed_sessions(driver: Sessions, captured: Captured) -> list[str]:
-    """All sessions that the read-only setting may reach. `Sessions.sessions` gives only those of the application."""
+    """Returns all sessions that the read-only setting may affect, not only those of the application."""
     if isinstance(driver, _SharesSetting):
         return driver.exposed_sessions(captured)
     return driver.sessions(captured)
 
 
 def write_marker(driver: Sessions, captured: Captured) -> str:
-    """A value that changes when the database is written. It is empty while sessions outside the fault could write."""
+    """Returns a value that changes with each write, or "" while sessions outside the fault could write."""
     return driver.write_marker(captured) if isinstance(driver, _SharesSetting) else ""
 
 

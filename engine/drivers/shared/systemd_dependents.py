@@ -17,7 +17,7 @@ STOPS = ("RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf", "PropagatesStopTo
 
 
 def capture(user: bool, unit: str) -> Captured:
-    """The active units that a stop of `unit` reaches, and their sockets; empty without a unit. Raises EngineError."""
+    """Records the active units that would stop along with `unit`, and their sockets. Raises EngineError."""
     if not unit:
         return {}
     reached = _units_stopped_with(user, unit)
@@ -40,7 +40,7 @@ def capture(user: bool, unit: str) -> Captured:
 
 
 def _units_stopped_with(user: bool, unit: str) -> list[Unit]:
-    """The unit, then all that a stop is passed on to. It also passes through units that are inactive."""
+    """Returns the unit and all units that systemd stops along with it, also by way of inactive ones."""
     reached: dict[str, Unit] = {}
     asked: set[str] = set()
     names = [unit]
@@ -57,7 +57,7 @@ def _referenced_units(units: list[Unit], *properties: str) -> list[str]:
 
 
 def _why_must_not_stop(unit: Unit) -> str:
-    """Why the unit must not stop along with another one; "" where it may."""
+    """Returns why this dependent unit must not be stopped, or ""."""
     if systemctl.is_lifeline(unit["Id"]):
         return "it keeps this host reachable"
     if any(map(_is_protected, systemctl.pids(unit["ControlGroup"]))):
@@ -77,7 +77,7 @@ def _is_protected(pid: int) -> bool:
 
 
 def start(dependents: Captured | None) -> None:
-    """Starts what does not run of the unit and its dependents, without waiting for the dependents. Idempotent."""
+    """Starts the unit and its inactive dependents if any is down, without waiting for those. Idempotent."""
     if not dependents or not (down := _inactive_units(dependents)):
         return
     user, names = dependents["user"], [unit["Id"] for unit in down]

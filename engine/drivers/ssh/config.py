@@ -54,7 +54,7 @@ class Copies:
         return copy
 
     def explain(self, error: object) -> str:
-        """The text of the error, with the names of the original files."""
+        """Returns the error's text, with each copy's path replaced by that of the original file."""
         text = str(error).rstrip(".")
         for copy, original in self.originals.items():
             text = text.replace(copy, original)
@@ -85,7 +85,7 @@ def unquoted_words(value: str) -> list[str]:
 
 
 def _raw_words(value: str) -> list[str]:
-    """The words before a comment, with their quotes."""
+    """Splits a value into words up to any comment, and keeps their quotes."""
     found = WORD.findall(value)
     return found[: next((index for index, word in enumerate(found) if word.startswith("#")), None)]
 

@@ -116,7 +116,7 @@ class Line:
             await self.close()
 
     async def close(self) -> None:
-        """Ends the engine there. The next message starts it again."""
+        """Ends the engine on the remote host. The next message starts it again."""
         process, self._process = self._process, None
         if process is not None:
             process.stdin.write_eof()
@@ -184,7 +184,7 @@ os.register_at_fork(after_in_child=_reset_after_fork)
 
 
 def ask(place: Place, message: Message, seconds: float) -> RemoteAnswer:
-    """The answer of the engine at `place`. Raises Unreachable where none comes within `seconds`."""
+    """Sends a message to a remote engine and returns its answer. Raises Unreachable after `seconds`."""
     return _thread.do(_thread.line(place).ask(message, seconds)).result()
 
 

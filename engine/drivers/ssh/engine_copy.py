@@ -81,7 +81,7 @@ class Copy:
     password: str
 
     async def start(self, connection: Any, module: str, state: str, *arguments: str) -> Any:
-        """Returns the process of the module. `state` is the name of its state directory."""
+        """Runs `python -m module` on the host and returns its process. `state` names its state directory."""
         folder, python = self.host["folder"], self.host["python"]
         words = [*self.sudo, "env", f"{PART}={FAR}", python, "-m", module, "--state", f"{folder}/{state}"]
         command = f"cd {shlex.quote(f'{folder}/{self.name}')} && exec {shlex.join([*words, *arguments])}"
@@ -100,7 +100,7 @@ async def install(connection: Any, place: Place, host: HostFacts) -> Copy:
 
 
 async def describe(connection: Any, place: Place) -> HostFacts:
-    """Describes the host with its first Python that is new enough."""
+    """Returns facts about the host, from its first Python that is new enough. Raises Unreachable."""
     message = f"There is no {place.python} on {place}."
     own_packages = ["-s"] if place.sudo else []  # root does not see those of the user
     for python in [place.python, *(OTHER_PYTHONS if place.python == Place.python else ())]:
@@ -124,7 +124,7 @@ async def describe(connection: Any, place: Place) -> HostFacts:
 
 
 async def _sudo(connection: Any, place: Place) -> tuple[list[str], str]:
-    """Returns the words that run a command as root, and the line that sudo then reads first."""
+    """Returns the sudo command prefix, and the password line to send or "". Raises if sudo is unusable."""
     free = await connection.run("env LC_ALL=C sudo -k -n true")
     if free.exit_status == 0:
         return ["sudo", "-n"], ""

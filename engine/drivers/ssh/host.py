@@ -81,7 +81,7 @@ async def _through_command(login: "_Login", proxy: ProxyCommand, depth: int) -> 
 
 
 async def _options(place: Place, config: list[Path]) -> Any:
-    """Returns the options of asyncssh for the place, as the files have them."""
+    """Returns asyncssh's connection options for the host, read from the SSH configuration files."""
     return await import_asyncssh().SSHClientConnectionOptions.construct(
         host=place.host,
         port=place.port or (),

@@ -113,7 +113,7 @@ ANSWER_TIMEOUTS = {  # seconds, by what is asked: injecting and rolling back wai
 
 
 def answer_timeout(message: Message) -> float:
-    """How many seconds another host may take to answer `message`."""
+    """Returns the seconds that another host may take to answer `message`."""
     return ANSWER_TIMEOUTS.get(message["do"], 10.0)
 
 
@@ -134,7 +134,7 @@ class RemoteDriver(Driver, ABC):
 
     @abstractmethod
     def exchange(self, message: Message) -> RemoteAnswer:
-        """The answer of the engine on the other host, which may be an error. Raises Unreachable where none comes."""
+        """Sends a message and returns the raw answer, which may be an error. Raises Unreachable without one."""
 
     def ask(self, message: Message) -> RemoteAnswer:
         """Sends a message to the other host and returns its answer. Raises the error that it reports."""
@@ -152,7 +152,7 @@ class RemoteDriver(Driver, ABC):
         return True
 
     def _root_remedy(self) -> str:
-        """Returns the step that makes the engine on the other host run as root."""
+        """Returns advice on how to run the engine on the other host as root, or ""."""
         return ""
 
     @abstractmethod
@@ -237,14 +237,14 @@ class RemoteDriver(Driver, ABC):
             self.ask({"do": "release", "node": self.remote_node(node)})
 
     def connect(self) -> None:
-        """Starts the engine on the other host, where that takes longer than a lease. Raises EngineError."""
+        """Starts the engine on the other host ahead of time, if that may outlast a lease. Raises EngineError."""
 
     def prepare_remote(
         self, record: Any, seconds: float, together: bool, peers: Sequence[Node] = ()
     ) -> Captured:
-        """Has the other host write an undo record of the same id as `record`, the UndoRecord of this host.
+        """Has the other host write its own undo record, with the id of this host's `record`.
 
-        Its `captured` has the answers of the store. Returns what `record` is to keep.
+        It also sends the store's answers from `record.captured`, and returns what `record` must keep.
         """
         document: RemoteRecord = {
             "id": record.id,
@@ -265,7 +265,7 @@ class RemoteDriver(Driver, ABC):
         return {"prepared": "there", **blocked}
 
     def inject_remote(self, id: str, seconds: float | None = None, lasts: float | None = None) -> str | None:
-        """Injects a prepared fault there. It ends in `seconds`, or `lasts` seconds after it takes effect if sooner."""
+        """Injects a prepared fault remotely. It ends in `seconds`, or `lasts` seconds after it takes effect if sooner."""
         answer = self.ask(
             {"do": "inject", "id": id, "timed": True, "patient": True, "seconds": seconds, "lasts": lasts}
         )
@@ -281,13 +281,13 @@ class RemoteDriver(Driver, ABC):
         return ReadBack(answer["gone"], answer["text"], *flags)
 
     def effect_remote(self, record: Any) -> Effect:
-        """Returns the fault's effect as measured there. Raises EngineError, also if that engine is too old."""
+        """Returns the effect that the other host measures. Raises EngineError, also if its engine is too old."""
         answer = self.ask({"do": "effect", "id": record.id, "copy": record.captured.get("copy")})
         known = {field.name for field in fields(Effect)}  # a newer engine may send more
         return Effect(**{name: value for name, value in answer["effect"].items() if name in known})
 
     def heal_remote(self, record: Any) -> ReadBack:
-        """Rolls the fault back there. Raises Unreachable without an answer: that host's warden then does it."""
+        """Rolls back on the other host. Raises Unreachable without an answer: its warden then rolls back."""
         message: Message = {"do": "heal", "id": record.id, "copy": record.captured.get("copy")}
         if "promoted" in record.captured:
             message["promoted"] = record.captured["promoted"]

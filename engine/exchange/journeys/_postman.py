@@ -132,7 +132,7 @@ class _Reader:
             self.paste.note(items[i].place, "Left out: setNextRequest skips this request.")
 
     def finish_paste(self) -> Paste:
-        """Returns the calls, keeping only the values that a later request sends, as answers must have each."""
+        """Returns the calls. Each keeps only the values that a later request sends, as a missing one fails it."""
         needed: set[str] = set()
         secrets = sorted(
             (s for s in self.secrets if s and not VARIABLE.search(s)), key=lambda s: (-len(s), s)
@@ -301,7 +301,7 @@ def _assignments(levels: Iterable[_Script]) -> dict[str, scripts.Value | None]:
 
 
 def _stop(one: _Item) -> order.Stop:
-    """Returns a request with the scripts that decide what runs next. A skipped one's tests don't run."""
+    """Returns a request's names and the scripts that decide what runs next, without tests if it is skipped."""
     before = [script.flow for script in one.scope.before]
     after = [] if any(flow.skips for flow in before) else [script.flow for script in one.scope.after]
     return order.Stop(

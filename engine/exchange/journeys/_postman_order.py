@@ -73,7 +73,7 @@ def _statement_continues(words: Sequence[str], last: str) -> bool:
 
 
 def find_run_order(stops: Sequence[Stop]) -> tuple[list[int], list[int]]:
-    """Returns the positions in the order of one run without loops, and those of them with a doubtful jump."""
+    """Returns the requests' positions in the order of one run, and those whose successor is uncertain."""
     places = {name: i for i, stop in enumerate(stops) for name in stop.names}
     order: dict[int, None] = {}
     doubtful, at = [], 0

@@ -94,7 +94,7 @@ def _parse_value(text: str, aliases: dict[str, Value | None]) -> Value | None:
 
 
 def _parse_concatenation(text: str, aliases: dict[str, Value | None]) -> Value | None:
-    """Parses texts that are added up or stand in a template. Only the last may come from the answer."""
+    """Parses strings joined by `+` or a template. Only the last part may come from the response."""
     if number := sample_number(text, lambda name: (alias := aliases[name] or Value()).number or alias.text):
         return Value(UNIQUE, number=number)
     terms: list[Value | None] = []

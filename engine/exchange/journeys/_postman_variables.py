@@ -86,7 +86,7 @@ def _is_bare(before: str, after: str) -> bool:
 
 
 def _dynamic(name: str, is_within: bool) -> str:
-    """Returns a value for a dynamic variable such as `$guid`. A number within a text makes that unique."""
+    """Returns a value for a dynamic variable such as `$guid`. `is_within` means it is part of a word."""
     now = datetime.now(UTC)
     if name in ("timestamp", "randomInt") and is_within:
         return UNIQUE

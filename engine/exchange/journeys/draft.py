@@ -208,7 +208,7 @@ class Draft:
         }
 
     def _sealed_login(self, value: Value) -> str | None:
-        """Seals a value of which only its form or collection says that it is secret."""
+        """Returns the value encrypted if its form or collection marks it as secret, or else None."""
         text, is_header = value.text, value.where == "header"
         is_named = secrets.is_secret_header if is_header else secrets.is_secret_field
         if text.startswith(credentials.REFERENCES) or (value.where != "path" and is_named(value.name)):
@@ -232,8 +232,6 @@ def _quote_for_url(text: str) -> str:
 
 def page_headers(call: Call) -> dict[str, str]:
     """Returns the call's Origin and Referer, which checks against CSRF need.
-
-    Those of the call's own site become paths, before which a journey sends the address of the node.
 
     Those of the call's own site become paths, before which a journey sends the address of the node.
     """

@@ -44,8 +44,6 @@ def read(data: Json) -> Paste:
     """Returns the calls of a HAR file. Raises BadInput.
 
     Static assets, failed requests and what the browser sent on its own are only counted in its notes.
-
-    Raises BadInput.
     """
     return paste_of([one for _, one in entries_of(data)])
 

@@ -58,7 +58,7 @@ def path_of(name: str, fields: Mapping[str, str]) -> str:
 
 
 def link(drafts: Sequence[Draft], login: Draft | None, paste: Paste) -> list[str]:
-    """Replaces values from earlier answers, and all variables, by placeholders. Returns those left to fill."""
+    """Replaces variables and values from earlier answers by placeholders. Returns the names that have no source."""
     linker = _Linker(login, paste)
     for draft in drafts:
         linker.link_request(draft)
@@ -81,7 +81,7 @@ def form_page(draft: Draft) -> Draft | None:
 
 
 def keep(source: Draft, name: str, expression: str, drafts: Sequence[Draft]) -> str:
-    """Lets `source` keep a value under a name that none of the `drafts` uses. Returns the placeholder."""
+    """Makes the request `source` save a value of its answer under an unused name. Returns the placeholder."""
     if known := next((known for known, kept in source.keep.items() if kept == expression), None):
         return f"{{{known}}}"
     base = re.sub(r"\W+", "_", name, flags=re.ASCII).lstrip("_0123456789").rstrip("_")[:40] or "value"
@@ -233,7 +233,7 @@ class _Linker:
         return self._keep(source, name, expression)
 
     def _link_repeated_value(self, draft: Draft, value: Value) -> str | None:
-        """Returns a placeholder for a value that can't be equal by accident, or a version that is sent back."""
+        """Returns a placeholder if the value is a token or a version from an earlier answer, or else None."""
         text, found = value.text, []
         for source, expression in self.answered.get(text, ()):
             kind, _, rest = expression.partition(":")
@@ -280,7 +280,7 @@ class _Linker:
         return self._keep(self.earlier[-1], "csrf", f"cookie:{next(iter(cookies), usual)}")
 
     def _link_by_convention(self, draft: Draft, value: Value) -> str | None:
-        """Guesses sources without answers: the token after a login, and the id in `/orders/17` after a POST."""
+        """Guesses where a value came from: a token from the login, the id in `/orders/17` from a POST."""
         text, login = value.text, self.login
         if value.where == "header" and _LOGIN_HEADER.fullmatch(value.name) and " " not in text:
             own = login and (draft.service, draft.to) in ((login.service, login.to), ("", ""))

@@ -43,7 +43,7 @@ class Marked(NamedTuple):
 
 
 def mark(steps: Sequence[Draft], paste: Paste) -> Marked | None:
-    """Puts the mark into the best field of the requests that change data, and into the name of what they create."""
+    """Puts `{mark}`, which identifies each pass, into the best field of a write. Returns where, or None."""
     _renew_keys(steps)
     found = [
         (rank, -i, Marked(draft, value))
@@ -95,7 +95,7 @@ def unique(value: Value) -> str:
 def put(
     drafts: Sequence[Draft], draft: Draft, old: Value, *, everywhere: bool = True, as_mark: bool = False
 ) -> None:
-    """Makes a value of `draft` unique, and all that repeat it: in fields, in URLs in any spelling, in kept entries."""
+    """Makes the value `old` of `draft` unique for each pass, and also its copies in the other `drafts`."""
     new = MARK if as_mark and random_ids.template(old.text) else unique(old)
     is_name = old.where != "body"
     draft.replace(old, new)
@@ -159,7 +159,7 @@ def is_free(value: Value, draft: Draft) -> bool:
 
 
 def _rank(value: Value, draft: Draft, later: Sequence[Draft]) -> tuple[int, float] | None:
-    """Ranks a field as the mark's carrier, lowest first: typed and shown text first, an empty field last.
+    """Ranks how well a field can carry the mark, lowest first. Text that was typed and later shown is best.
 
     Returns None for a field that can't carry it, such as a UUID's, which may take nothing else.
     """
@@ -194,7 +194,7 @@ def _rank(value: Value, draft: Draft, later: Sequence[Draft]) -> tuple[int, floa
 
 
 def find_listed_marks(draft: Draft, marked: Marked, kind: str) -> str | None:
-    """Returns the `find` of a later GET that lists the marks, "" if only its answer can tell, or else None."""
+    """Returns the path to the marks if this request lists them, "" if it may, or None if it does not."""
     answer = draft.call.answer
     if draft.call.method == GRPC:
         return "" if words_of(draft.resource.rpartition("/")[2])[:1] == ["list"] else None

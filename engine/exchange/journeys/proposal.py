@@ -160,7 +160,7 @@ def _lacks_token_source(drafts: Sequence[Draft], form: Draft) -> bool:
 
 
 def _add_landing_page(drafts: list[Draft], login: Draft) -> None:
-    """Adds a GET of the page after the login if its form is sent next, as its token may be good only once."""
+    """Inserts a GET of the page after the login if the next request submits its form, for a fresh token."""
     answer = login.call.answer
     if answer and answer.page and any(one.startswith("input:") for one in answer.offers):
         offers = {one: text for one, text in answer.offers.items() if one.startswith("input:")}

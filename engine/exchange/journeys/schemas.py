@@ -47,7 +47,7 @@ class Schemas:
         self._answer = False
 
     def resolve_ref(self, part: Any) -> Json:
-        """Returns the part with what its `$ref` names. Raises Unreadable, since other files are never fetched."""
+        """Follows the part's `$ref`. Raises Unreadable if that is missing, circular or in another file."""
         part = mapping(part)
         for _ in range(MAX_DEPTH):
             if not isinstance(reference := part.get("$ref"), str):

@@ -120,7 +120,7 @@ class _Bash(_Shell):
             command.words.append(self._word(depth))
 
     def _here_document(self, name: str, *, quoted: bool) -> str:
-        """Returns a here-document and cuts it out, but for its line breaks, so the rest of its command is next."""
+        """Returns a here-document and removes it from the script. Its line breaks stay, for line numbers."""
         found = re.compile(rf"\n(.*?)\n[ \t]*{name}[ \t]*$", re.DOTALL | re.MULTILINE).search(
             self.text, self.at
         )

@@ -112,7 +112,7 @@ class Template:
         )
 
     def good_for(self, target: Target) -> str:
-        """Returns what the template promises of this service."""
+        """Returns the text that says what a good result of this template is for the service."""
         return self.good_of(Aim(target))
 
     def good_of(self, aim: Aim) -> str:
@@ -130,7 +130,7 @@ class Template:
         return self.aimed(Aim(target, dependents), rehearse=rehearse)
 
     def aimed(self, aim: Aim, *, rehearse: bool = False) -> ExperimentDocument:
-        """Returns the experiment for an aim from `aims`, with the first faults that work. Raises Refused."""
+        """Returns the template's experiment for this aim, with the first faults that work. Raises Refused."""
         if not aim.called:
             self.needs.refuse_unless(aim.target)
         if self.needs.effects and EFFECTS not in aim.conditions:
@@ -262,7 +262,7 @@ def _refusal_without_requests(services: Sequence[Target]) -> Refused:
 
 
 def _refuse_without_root(experiment: Experiment, target: Target) -> None:
-    """Raises Refused where this process would inject a fault and may not mount. Another host has its own rights."""
+    """Raises Refused if a fault on a local node needs to mount something, and this process may not."""
     for step in experiment.faults if mounts.why_not_mount() else ():
         for node in step.fault.candidates(target):
             if not isinstance(driver_for(node, step.fault.required())[1], RemoteDriver):

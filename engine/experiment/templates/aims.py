@@ -114,7 +114,7 @@ def _possible_aims(template: Template, service: Target, application: Application
 
 
 def _dependencies(template: Template, service: Target, application: Application) -> list[Target]:
-    """Returns the dependencies that the template is about. For a cache, it prefers those that look like one."""
+    """Returns the dependencies that the template fits. A cache template prefers those that look like a cache."""
     needed = [other for other in application.needed_by(service) if template.needs.about(other)]
     needed = [other for other in needed if other.kind != WORKER]
     if template.aims_at != CACHE:
@@ -127,7 +127,7 @@ def _dependencies(template: Template, service: Target, application: Application)
 def _aims_from_caller(
     template: Template, caller: Target, needed: Sequence[Target], application: Application
 ) -> Iterator[Aim]:
-    """Yields the calls to all dependencies in turn, and then each dependency itself, since a run has one target."""
+    """Yields where to inject the fault: first the caller's calls, and then each dependency itself."""
     users = application.dependents_of(caller)
     if template.calls and application.has_journeys(caller):
         yield Aim(caller, users, called=needed)

@@ -42,7 +42,7 @@ def _fill_in_directory(step: Json, filled: Json) -> Json:
 
 
 def data_directory(node: Node) -> str:
-    """Returns a node's main data directory, or "" if none is found or it holds more than the node's data."""
+    """Returns a node's main data directory, or "" if none is found or it holds other files too."""
     try:
         directory = data_directories.find(driver_for(node, Family)[1], node)[0]
         check(directory, math.inf)

@@ -82,7 +82,7 @@ class LinkFault(Fault):
         return why_not_supported(node, Calls)
 
     def why_not_encrypted(self) -> str:
-        """Why the fault could not hit calls to `to` if they use TLS; "" where it could."""
+        """Returns why TLS on the calls to `to` would defeat the fault, or "" if it would not."""
         return ""
 
     def refuse_encrypted(self, target: Target) -> None:
@@ -143,7 +143,7 @@ class LinkFault(Fault):
         return {**captured, "through": through, "queued": not through and self.delays_packets(driver)}
 
     def delays_packets(self, driver: Any) -> bool:
-        """Whether a driver that redirects can inject it without a link proxy."""
+        """Returns whether this is a delay that the driver can add in a packet queue, without a link proxy."""
         return "delay" in self.how() and bool(driver.can_delay_packets())
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> str | None:

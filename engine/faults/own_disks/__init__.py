@@ -71,7 +71,7 @@ class OnDisks(OnData):
         return [DataDisk(Path(directory), mark) for directory, mark in captured["disks"]]
 
     def end_node(self, driver: Any, node: Node, captured: Captured) -> None:
-        """Stops the node as it runs now. A supervisor may start it again at once."""
+        """Stops the node's current process. A supervisor may start it again at once."""
         if isinstance(driver, with_manager.WithManager):
             self.end_node(driver.manager_driver, driver.manager_node, captured)
             driver.stop_server(self.grace)
@@ -129,9 +129,7 @@ def lock_disks(*nodes: str) -> Iterator[None]:
 def thaw(node: Node, disks: Sequence[DataDisk]) -> None:
     """Unfreezes the disks, first at once and then under the lock, in case a freeze was in progress.
 
-    Each rollback begins with it: until then, a writer can't be killed, and reading it in /proc may block.
-
-    The first call waits for no lock. The second one ends a freeze that was still in progress.
+    Each rollback begins with this. Until then, a writer can't be killed, and reading it in /proc may block.
     """
     for waiting in (nullcontext(), lock_disks(node.key)):
         with waiting:

@@ -105,7 +105,7 @@ class DiskFault(OnDisks):
         return join([directory for directory, _ in captured["disks"]])
 
     def why_untested(self, node: Node, captured: Captured) -> str:
-        """Returns a clause if the node may keep its data in another directory."""
+        """Returns why the fault proves nothing if the node never wrote to these directories, or else ""."""
         is_in_memory = kinds.facts_of(node.kind).in_memory and not self.directory
         if captured["has_written"] or is_in_memory:
             return ""

@@ -17,7 +17,7 @@ POLL_INTERVAL = 0.2  # seconds
 
 
 def find_other_users(directory: Path, own: Sequence[int]) -> list[User]:
-    """Returns the users of a directory that are not among the node's processes `own`."""
+    """Returns the processes that use the directory and don't belong to the node, whose pids are `own`."""
     return [user for user in users(directory) if not _belongs_to_node(user, own)]
 
 
@@ -41,7 +41,7 @@ def refuse_newcomers(node: Node, disks: Sequence[DataDisk], own: Sequence[int]) 
 
 
 def watch_other_writers(driver: Any, node: Node, alive: Callable[[], bool]) -> None:
-    """Notes other writers on the node's disks. They may have ended long before the fault."""
+    """Records other processes that write to the node's disks, since they may end before the fault."""
     while alive():
         with suppress(EngineError, OSError):  # the node is down, or the kernel can't report writers
             if disks := DataDisk.of_node(node.key):

@@ -193,7 +193,7 @@ def _ignore_errors_if_ended(process: processes.Identity) -> Iterator[None]:
 
 
 def _read_clock_offset(driver: Any, node: Node, captured: Captured, mark: str) -> tuple[int, float] | None:
-    """A process of the node that is under the clock of the fault, and its offset in seconds now."""
+    """Returns (pid, offset in seconds) of a process of the node whose clock is shifted, or None."""
     if captured["way"] == "patch":
         offsets = ((p["pid"], clock_patch.offset_of(p)) for p in processes.current_family(captured["family"]))
         return next(((pid, offset) for pid, offset in offsets if offset is not None), None)
@@ -225,7 +225,7 @@ def _describe_leftovers(captured: Captured, mark: str) -> list[str]:
 
 
 def _timestamp_file(driver: Any, node: Node, captured: Captured) -> str:
-    """The timestamp file of a prepared process, which may have been restarted meanwhile."""
+    """Returns this host's path of the node's libfaketime file, also after its container has restarted."""
     pid = driver.family(captured)[0]["pid"]
     if not wrapping.is_in_container(pid):
         return str(captured["file"])

@@ -9,10 +9,10 @@ WITHIN = "within the limits of its container"
 
 
 def is_container(driver: Any) -> bool:
-    """Whether the fault is meant for a container, not for the host of the node."""
+    """Returns whether the driver's node is a container, so that a fault goes into it and not onto its host."""
     return isinstance(driver, Contained) and not isinstance(driver, Host)
 
 
 def container_groups(driver: Any, node: Node) -> list[str]:
-    """The control groups of the node where it is a container; none where the load is on its host."""
+    """Returns the control groups of a container node, or [] for any other node."""
     return driver.groups(driver.capture(node)) if is_container(driver) else []

@@ -58,7 +58,7 @@ class DnsFault(Fault):
 
     @abstractmethod
     def harm(self) -> Harm:
-        """What our name server does with the queries."""
+        """Returns how the fault's name server treats the queries: which names it delays or fails."""
 
     def whom(self, nodes: list[str]) -> str:
         """Describes the target, such as `n1` or `the host of n1 for db.internal`."""
@@ -200,6 +200,6 @@ class DnsFault(Fault):
 
 
 def _is_in_fault_namespace(pid: int, mark: str) -> bool:
-    """Whether `pid` was started again in a mount namespace of the fault."""
+    """Returns whether the process was restarted in a mount namespace with this fault's resolv.conf."""
     own = wrapping.namespace(os.getpid(), "mnt")
     return wrapping.namespace(pid, "mnt") not in ("", own) and mounts.has_marked_mount(pid, mark)

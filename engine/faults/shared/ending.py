@@ -30,7 +30,7 @@ def measure_downtime(driver: Any, node: Node, captured: Captured, verb: str) -> 
 
 
 def must_fall_silent(captured: Captured) -> bool:
-    """Returns False for a victim that shares its address with others, such as one worker of several."""
+    """Returns whether the node's address must stop answering, unlike one that several workers share."""
     return not captured.get("may_answer_when_down")
 
 

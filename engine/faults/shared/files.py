@@ -88,11 +88,11 @@ class OnData(Fault):
         return {**captured, "data": data}
 
     def suits(self, directory: Path) -> bool:
-        """Whether the fault prefers this one among several data directories."""
+        """Returns whether the fault prefers this directory if the node has several."""
         return True
 
     def consider(self, directory: Path, size: int) -> None:
-        """Raises Refused where the fault would have no effect on the directory, of `size` bytes."""
+        """Raises Refused if the fault can't be used on this directory of `size` bytes."""
 
     def stop(self, driver: Any, node: Node, captured: Captured) -> None:
         """Stops the node; raises EngineError where another process still writes to its directory."""
@@ -107,7 +107,7 @@ class OnData(Fault):
             )
 
     def start(self, driver: Any, node: Node, captured: Captured) -> str:
-        """Starts the node; returns why it did not stay up, which is an outcome of the fault and no failure."""
+        """Starts the node. Returns "" if it stays up, or else why not, which is a result and no error."""
         try:
             driver.start(node, captured)
         except EngineError as error:
@@ -126,7 +126,7 @@ class OnData(Fault):
         return False
 
     def halt(self, driver: Any, node: Node, captured: Captured) -> None:
-        """Stops the node as it runs now, whoever started it."""
+        """Stops the node's current process, whoever started it. Raises EngineError if it keeps running."""
         if driver.running(node, captured).gone is False:
             return
         why = ""
@@ -155,11 +155,11 @@ class OnFiles(OnData):
 
     @abstractmethod
     def damage(self, path: Path) -> bool:
-        """Damages one file; False where there was nothing to damage."""
+        """Damages one file. Returns False if there was nothing to damage."""
 
     @abstractmethod
     def order(self, paths: list[Path]) -> list[Path]:
-        """The files in the order in which they are damaged."""
+        """Returns the files in the order in which to damage them."""
 
     def suits(self, directory: Path) -> bool:
         return bool(self.matching_files(directory))
@@ -172,7 +172,7 @@ class OnFiles(OnData):
             )
 
     def matching_files(self, directory: Path) -> list[Path]:
-        """The files that match and are not empty; links are not followed."""
+        """Returns the non-empty regular files below the directory that match the `files` patterns."""
         paths = []
         for folder, _, names in os.walk(directory):
             for path in (Path(folder, name) for name in names):
@@ -228,17 +228,14 @@ class OnFiles(OnData):
             )
 
     def _stays_up(self, driver: Any, node: Node, captured: Captured, aside: Aside) -> bool:
-        """Whether the node stays up on its damaged files, so that the old ones need not return."""
+        """Starts the node on its damaged files, and returns whether it stays up."""
         return aside.directory.exists() and not self.start(driver, node, captured)
 
     def _restore_original_files(self, driver: Any, node: Node, captured: Captured, aside: Aside) -> list[str]:
         """Restores the original files, and returns those that something changed while they were set aside.
 
-        If the node ran on the damaged files but not on the original ones, it gets the damaged ones back. A member of a
-        Raft group is such a node: its peers know what it agreed to since.
-
-        A member of a Raft group is such a node: its peers know what it agreed to since. Gives the old
-        files that somebody changed while they were aside.
+        If the node ran on the damaged files but not on the original ones, it gets the damaged ones back. That happens in
+        a Raft group, whose peers know what the node has agreed to since.
         """
         changed = list[str]()
         if not aside.refused.exists():
@@ -257,7 +254,7 @@ class OnFiles(OnData):
         return changed
 
     def _stays_down(self, driver: Any, node: Node, captured: Captured) -> bool:
-        """Returns whether the node fails to stay up twice. Once, something else may have ended it."""
+        """Returns whether two starts in a row fail. A single failure may have another cause."""
         return all(self.start(driver, node, captured) for _ in range(2))
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
@@ -301,7 +298,7 @@ def describe_patterns(files: Sequence[str]) -> str:
 
 
 def size_without_padding(path: Path) -> int:
-    """The size of a file without the zeros at its end: some systems preallocate their files."""
+    """Returns a file's size without its trailing zeros, since some systems preallocate their files."""
     with open(path, "rb") as file:
         end = file.seek(0, os.SEEK_END)
         while end:

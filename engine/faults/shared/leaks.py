@@ -20,7 +20,7 @@ SETTLING = 1.0  # seconds after the injection in which a node may still handle w
 
 
 def find_elector_leak(node: Node, captured: Captured, injected_at: float) -> str:
-    """Names the electors that the node has heard, unless they are a minority that was left on its side."""
+    """Names the electors, such as Sentinels, that still reached the node, except an unblocked minority."""
     span = time.time() - injected_at - SETTLING
     connected = managers.electors(node)
     # The node forgets an elector whose connection has closed.
@@ -56,7 +56,7 @@ def find_call_leak(node: Node, calls: Captured, injected_at: float) -> str:
 def find_peer_leaks(
     node: Node, packets: Captured, direction: str, injected_at: float
 ) -> tuple[list[str], list[str]]:
-    """Names the peers that have reached the node over TCP, and what the node itself has reached."""
+    """Returns (peers that still reached the node over TCP, peers and coordinators that it reached)."""
     if node.name not in packets.get(
         "followed", ()
     ):  # the node is on another host, which measures this itself
@@ -121,7 +121,7 @@ class _Connections:
         return [links[link] for link in ports.held_by(pids, {link: link for link in links})] if links else []
 
     def come_from(self, pids: Iterable[int], connections: Iterable[Ends]) -> bool:
-        """Whether these processes hold the other end of any of the connections."""
+        """Returns whether these processes hold the other end of any of the connections."""
         return bool(self.held_by(pids, (ends.reversed() for ends in connections)))
 
     def close(self) -> None:
@@ -180,7 +180,7 @@ def _new_addresses(peer: followed_node.FollowedNode | None, packets: Captured) -
 
 
 def _reached_coordinators(packets: Captured, of_manager: list[Ends]) -> list[str]:
-    """Names what has answered a manager that was to be cut off, other than the members of its cluster."""
+    """Names the coordinators that still answered the node's failover manager, in a list of at most one."""
     if "member_ports" not in packets:
         return []
     members = set(packets["member_ports"])

@@ -69,7 +69,7 @@ def read_stack(text: str, root: str, own: Sequence[str]) -> Trace | None:
 
 
 def _guess_own_package(language: str, stack: Stack, launchers: Sequence[str]) -> str:
-    """Returns the unknown package that a server has called. Those that it calls in turn are libraries."""
+    """Guesses the application's package: the unknown one that a server calls. Those it calls are libraries."""
     found, packages = "", _KNOWN[language]
     for name in filter(None, map(LANGUAGES[language].package, stack.frames)):
         is_launcher = any(f"{name}.".startswith(f"{each}.") for each in launchers)

@@ -84,7 +84,7 @@ def _package_of_main(matches: Sequence[re.Match[str]]) -> list[str]:
 
 
 def _make_frame(match: re.Match[str], packages: Sequence[str], *, certain: bool) -> Frame:
-    """Builds a frame and decides whether it is own. `certain` says that the process named `packages`."""
+    """Builds a frame and decides whether it is the application's. `certain` says the process named `packages`."""
     package, line = match["type"].rpartition(".")[0], int(match["line"] or 0)
     is_noted = bool(match["classes"]) and (not certain or any(p.startswith(ANY_PACKAGE) for p in packages))
     is_own = not package or is_noted or any(f"{package}.".startswith(f"{p}.") for p in packages)

@@ -17,7 +17,7 @@ _COROUTINE = re.compile(r"coro=<(?:[\w.]*<locals>\.)?([\w.]+)\(")
 
 
 def ended_thread(text: str) -> tuple[str, str] | None:
-    """Returns `thread` or `task`, and its name or "". Returns None for an error that the application caught."""
+    """Returns ("thread" or "task", its name or "") if the text reports an uncaught error, or else None."""
     for report, noun in _REPORTS.items():
         if match := re.search(report, text, re.MULTILINE):
             coroutine = _COROUTINE.search(text)

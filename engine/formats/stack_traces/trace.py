@@ -80,7 +80,7 @@ class Application(NamedTuple):
         return is_inside(posixpath.normpath(posixpath.join("/", self.root, file)), folders)
 
     def has(self, package: str) -> bool:
-        """Returns whether an installed package is own, or a part such as `shop_core` or `@shop/core`."""
+        """Returns whether an installed package is the application's, or a part such as `shop_core` or `@shop/core`."""
         scope = package.partition("/")[0]
         return any(
             package.startswith((f"{own}_", f"{own}-")) or scope in (own.partition("/")[0], f"@{own}")

@@ -57,14 +57,14 @@ class Spec(ABC):
         return None
 
     def possible_starts(self, calls: Sequence[Call], all_calls: Sequence[Call]) -> list[State] | None:
-        """Returns states that represent all in which a window of the history with these `calls` may begin.
+        """Returns the states in which a part of the history with these `calls` may begin, or None if too many.
 
-        `all_calls` are those of the whole history. None where there are too many such states.
+        `all_calls` are those of the whole history.
         """
         return None
 
     def stand_in(self, calls: Sequence[Call]) -> Callable[[State], State]:
-        """Gives for each state one that stands for all states which `calls` cannot tell apart, now or later.
+        """Returns a function that maps all states which `calls` can never tell apart to the same one.
 
         OTHER stands for the states that explain no answer.
         """
@@ -127,7 +127,6 @@ def affects_reads(call: Call, others: Sequence[Call]) -> bool:
 
 
 def part_of(op: Op, result: Any) -> Op:
-    """Returns a copy of `op` with one part of its answer."""
     return replace(op, result=result)
 
 

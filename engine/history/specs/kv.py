@@ -36,7 +36,7 @@ class Kv(Spec):
         return list(starts)
 
     def stand_in(self, calls: Sequence[Call]) -> Callable[[State], State]:
-        """Returns a function that maps to OTHER each state that no answer begins with: it can never be read."""
+        """Returns a function that maps each state that can never be read, even after appends, to OTHER."""
         answers = {call[1] for call in calls if call[0] == "get"}
         texts = sorted(answer for answer in answers if isinstance(answer, str))
 

@@ -94,7 +94,7 @@ class Tracer:
         self._rewrites_end = time.monotonic() + MAX_REWRITE
 
     def spares_rewrites(self) -> bool:
-        """Returns whether a file that was open for a rewrite at the attach may still grow."""
+        """Returns whether files that were being rewritten when tracing began may still grow."""
         return bool(self._rewritten) and time.monotonic() < self._rewrites_end
 
     def _find_rewrites(self, pid: int) -> Iterator[str]:
@@ -119,6 +119,7 @@ class Tracer:
                     os.waitpid(stop.si_pid, os.WNOHANG | _ALL_THREADS)
 
     def _resume(self, thread: int, number: int, event: int) -> None:
+        """Lets a stopped thread go on, after inspecting its system call if it stopped at one."""
         is_call = number == signal.SIGTRAP | 0x80
         if is_call:
             with suppress(OSError, ValueError):  # the file is gone, or the call has wrong arguments
@@ -167,7 +168,7 @@ class Tracer:
             self.folders[os.path.dirname(path)] = None
 
     def _data_file(self, thread: int, link: str) -> tuple[str, int] | None:
-        """Returns the path and the size of the file behind a descriptor, if the fault is for it."""
+        """Returns the path and size of a descriptor's file, or None if the fault spares it, as it does logs."""
         if not stat.S_ISREG((status := os.stat(link)).st_mode) or _SPARED.search(path := os.readlink(link)):
             return None
         for output in (1, 2):
@@ -178,7 +179,7 @@ class Tracer:
         return (path, status.st_size) if is_meant else None
 
     def _keep_copy(self, thread: int, place: str) -> bool:
-        """Copies a file that is about to be emptied or replaced. Returns False if that would lose its only copy."""
+        """Copies a file that is about to be emptied or replaced. Returns False if the copy doesn't fit or fails."""
         descriptor = os.open(place, os.O_PATH)
         try:
             link = f"/proc/self/fd/{descriptor}"

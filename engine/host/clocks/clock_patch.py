@@ -50,7 +50,7 @@ def refuse_unpatchable(process: Identity) -> None:
 
 
 def change(process: Identity, offset: int, until: float) -> None:
-    """Sets the clock of the process `offset` seconds off until `until` (epoch seconds), also if it is off already."""
+    """Shifts the process's clock by `offset` seconds until the epoch time `until`, replacing an earlier shift."""
     own = _read_vdso("self").content
     at = _find_free_offset(own)
     names = elf.symbols(own)

@@ -127,7 +127,7 @@ def folder() -> Path:
 
 
 def refuse_unreadable(uid: int) -> None:
-    """Raises Refused where a process of user `uid` could not read what it is to be started with."""
+    """Raises Refused if a process of the user `uid` could not load the library and the clock file."""
     folder = time_file("x").parent
     folder.mkdir(parents=True, exist_ok=True)
     if any(c in str(folder) for c in " :\n"):
@@ -160,7 +160,7 @@ def set_time(mark: str, text: str) -> None:
 
 
 def loaded_besides(pid: int, preload: str) -> str:
-    """The libraries that `pid` must load besides libfaketime; `preload` are those that it loads already.
+    """Returns the libraries that `pid` must preload besides libfaketime, including those in `preload`.
 
     jemalloc asks for the time before libfaketime is ready, and hangs, unless libc's allocator is loaded first.
     """

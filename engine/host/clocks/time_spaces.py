@@ -66,5 +66,5 @@ def offset_of(pid: int) -> float:
 
 
 def has_other_namespace(pid: int, than: str) -> bool:
-    """Whether `pid` has another time namespace than `than`."""
+    """Returns whether the time namespace of `pid` is visible and differs from `than`."""
     return wrapping.namespace(pid, "time") not in ("", than)

@@ -13,7 +13,7 @@ _TOP_LEVEL = re.compile(r"^(\w+)(?:/[^,\n]*)?\.py,", re.MULTILINE)
 
 
 def own_packages(pid: int) -> list[str]:
-    """The packages that the process was started with, and the others of the same distribution."""
+    """Returns the packages that the process was started with, and the others of their distributions."""
     started = own_code.packages(pid)
     found = set(started)
     if own_code.runtime(pid) == "python":
@@ -26,9 +26,7 @@ def own_packages(pid: int) -> list[str]:
 
 
 def _installed_with(package: str, process: Process, folder: str) -> set[str]:
-    """Returns the top-level packages of the distribution that installed `package` in `folder`. A known library gives
-    none.
-    """
+    """Returns the top-level packages of the distribution that has `package`, unless it is a known library."""
     is_installed = any(process.path(f"{folder}/{package}{suffix}").exists() for suffix in ("", ".py"))
     if not is_installed or known.PYTHON.has(package):
         return set()

@@ -130,7 +130,7 @@ def _code_at_path(process: Process, path: str) -> list[str]:
 
 
 def _project_folder(process: Process, script: str) -> str:
-    """The nearest folder with a file such as package.json, or else that of the script."""
+    """Returns the script's project: the working directory, or the nearest folder with a file such as package.json."""
     beside = folder = os.path.dirname(script)
     if script.startswith(f"{process.directory}/") and not _is_shared(process, process.directory):
         return process.directory

@@ -62,7 +62,7 @@ def runtime(pid: int) -> str:
 
 
 def command_package(pid: int) -> str:
-    """The known framework that a Python command starts, as `rq worker` starts rq. `packages` leaves it out."""
+    """Returns the known framework that a Python command starts, such as rq for `rq worker`, or ""."""
     with suppress(*UNREADABLE):
         process = Process(pid)
         if process.runtime in ("python", "pypy"):
@@ -93,7 +93,7 @@ class Process:
         return next((w for before, w in pairs if w[:1] != "-" and before not in _SCRIPT_OPTIONS), "")
 
     def has_project(self, suffix: str) -> bool:
-        """Whether its working directory has source files."""
+        """Returns whether the process's working directory has source files with this suffix."""
         return any(any(self.path(".").glob(f"{folder}*{suffix}")) for folder in ("", "app/*/", "[!.]*/"))
 
     def imports(self, script: str, pattern: re.Pattern[str]) -> list[str]:
@@ -105,7 +105,7 @@ class Process:
         return [] if has_modules or _HAS_LOGIC.search(text.replace("def main(", "")) else names
 
     def path(self, name: str) -> Path:
-        """Where this host finds a file of the process, which may be in a container."""
+        """Returns the path on this host of a file of the process, which may be in a container."""
         return Path(self.root + self.resolved(name))
 
     def absolute(self, name: str) -> str:
@@ -188,7 +188,7 @@ def _python_packages(process: Process) -> Iterator[str]:
 
 
 def _python_programs(process: Process, words: Sequence[str], modules: Sequence[str] = ()) -> list[str]:
-    """The packages that the command starts, and those that its `modules` only start."""
+    """Returns the packages that the command starts, directly or through one of the launcher `modules`."""
     script = "" if "-c" in words[:2] else process.script
     programs = [word for flag, word in pairwise(words) if flag == "-m" and word == script]
     programs += re.findall(r"-packages/(\w+)", script) or process.imports(script, _PYTHON_IMPORT)
@@ -244,7 +244,7 @@ def _java_packages(process: Process) -> Iterator[str]:
 
 
 def _is_launcher(command: JavaCommand) -> bool:
-    """Whether an unknown main class runs classes that it finds by name. An application may too, as it loads a driver."""
+    """Returns whether the main class looks like a launcher, which loads the real application by reflection."""
     path, constants, size = command.main.replace(".", "/"), b"", 0
     folder, is_named = f"{path.rpartition('/')[0]}/", bool(_LAUNCHER_NAME.search(path))
     for entry in command.own_entries if "/" in path else ():

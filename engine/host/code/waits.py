@@ -50,7 +50,7 @@ class Preloads:
         return None
 
     def renew(self) -> None:
-        """Has Node.js note stacks for the next 10 s. Raises OSError."""
+        """Makes Node.js keep recording stacks for the next 10 s. Raises OSError."""
         with self._open_folder() as folder:
             try:
                 os.utime(QUESTION, dir_fd=folder, follow_symlinks=False)

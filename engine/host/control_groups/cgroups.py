@@ -45,7 +45,7 @@ UNLIMITED = {  # the files of a group of v2 without limits
 
 
 def why_not_available() -> str:
-    """Why no group can be made around a process like this one; "" where it can."""
+    """Returns why this process can't create control groups, or "" if it can."""
     if sys.platform != "linux":
         return "Only Linux has control groups."
     try:
@@ -64,7 +64,7 @@ def _why_not_writable(base: str) -> str:
 
 
 def capture(pids: list[int]) -> Captured:
-    """The groups of the processes, the main process first, and where the new group would be. Raises Refused.
+    """Returns the groups of `pids`, whose first is the main process, and the new groups' parents. Raises Refused.
 
     `off` lists the groups of v2 that do not hand the controller to their children, the outermost first.
     """
@@ -167,13 +167,12 @@ def remove(mark: str) -> None:
 
 
 def remaining_groups(mark: str) -> list[str]:
-    """The groups of the fault `mark` that still exist."""
     return [str(group) for group in _find_fault_groups(mark)]
 
 
 @contextlib.contextmanager
 def limit_own_memory(mark: str, memory: int) -> Iterator[None]:
-    """Limits this process to `memory` bytes, where that takes no change to existing groups."""
+    """Limits this process to `memory` bytes during the block, unless existing groups would have to change."""
     captured: Captured | None = None
     with contextlib.suppress(EngineError):
         captured = capture([os.getpid()])

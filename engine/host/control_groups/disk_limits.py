@@ -12,7 +12,7 @@ NOT_DISKS = ("loop", "ram", "zram")
 
 
 def disks() -> list[str]:
-    """The whole disks of this host, as 8:0."""
+    """Returns the device numbers, such as 8:0, of this host's whole disks."""
     return sorted(
         (disk / "dev").read_text().strip()
         for disk in Path("/sys/block").iterdir()
@@ -50,7 +50,7 @@ def capture(pid: int) -> Captured:
 
 
 def limit(captured: Captured, rate: int, operations: int | None) -> None:
-    """Allows `rate` bytes and so many operations a second, unless a stricter limit is there."""
+    """Limits each disk to `rate` bytes and `operations` per second, unless it has a stricter limit."""
     wanted = {"rbps": rate, "wbps": rate} | (
         {} if operations is None else {"riops": operations, "wiops": operations}
     )

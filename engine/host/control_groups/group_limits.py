@@ -26,7 +26,7 @@ BESIDE = re.compile(r"conmon|\.(mount|service)$")
 
 
 def name_of(id: str, pid: int) -> str:
-    """The name of the group of the container whose first process is `pid`; its `id` where that can't be seen."""
+    """Returns the name of the control group of the container with the first process `pid`, or else `id`."""
     with suppress(EngineError):
         for path in hierarchies.parse_group_paths(hierarchies.read(Path(f"/proc/{pid}/cgroup"))).values():
             if name := next((part for part in path.split("/") if id in part), ""):
@@ -53,7 +53,7 @@ def capture(word: str) -> Captured:
 def refuse_ineffective_limit(
     had_cpu: float | None, had_memory: int | None, cpu: float | None, memory: int | None
 ) -> None:
-    """Raises Refused where a node has no more than `cpu` processors or `memory` bytes already."""
+    """Raises Refused if the node's present limit is already as low as `cpu` processors or `memory` bytes."""
     if cpu is not None and had_cpu is not None and had_cpu <= cpu:
         raise Refused(
             f"The node is already limited to {had_cpu:g} processors, so a limit of {cpu:g} would not throttle it."

@@ -129,7 +129,7 @@ def memory_left() -> int | None:
 
 
 def memory_rooms(group: Path | None) -> list[MemoryRoom]:
-    """The room in the group and in each group above it, such as that of its pod."""
+    """Returns the memory limit and the bytes left in the group and in each group above it, such as its pod's."""
     if group is None or (room := _memory_room(group)) is None:
         return []
     return [room, *memory_rooms(group.parent)]
@@ -155,7 +155,7 @@ def is_v2(group: Path) -> bool:
 
 
 def controllers_of(group: Path) -> list[str]:
-    """The controllers of a group of v2; none for a group of v1, which has no such file."""
+    """Returns the controllers of a cgroup v2 group, or [] for v1, which doesn't list them."""
     return read(group / "cgroup.controllers").split() if is_v2(group) else []
 
 

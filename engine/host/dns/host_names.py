@@ -49,7 +49,7 @@ def in_hosts_file(pid: int, name: str) -> set[bytes]:
 
 
 def why_not_by_dns(pid: int, names: list[str]) -> str:
-    """Why the process may find one of these names without a DNS query of its own; "" if it asks for each."""
+    """Returns why the process may resolve one of the names without a DNS query, or "" if it queries each."""
     if listed := [name for name in names if in_hosts_file(pid, name)]:
         return f"{listed[0]} is in {HOSTS}"
     lines = (
@@ -102,14 +102,14 @@ def parse_response(message: bytes) -> tuple[str, set[bytes]]:
 
 
 def as_failure(response: bytes) -> bytes:
-    """Returns SERVFAIL for the question of a response that `parse_response` could read."""
+    """Turns a DNS response that `parse_response` accepts into a SERVFAIL for the same question."""
     id, flags, *_ = _HEAD.unpack_from(response)
     question = response[_HEAD.size : _parse_name(response, _HEAD.size)[1] + 4]
     return _HEAD.pack(id, flags & ~_CODE | _SERVER_FAILURE, 1, 0, 0, 0) + question
 
 
 def _parse_name(message: bytes, at: int) -> tuple[str, int]:
-    """The labels up to the end of a name or to a pointer, and where the name ends."""
+    """Returns the DNS name at the offset `at`, up to any compression pointer, and the offset after it."""
     labels = []
     while 0 < (size := message[at]) < 0xC0:
         labels.append(message[at + 1 : at + 1 + size].decode("latin-1"))

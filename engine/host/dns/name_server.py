@@ -36,11 +36,12 @@ class Harm:
     jitter: float = 0.0
 
     def fits(self, name: str) -> bool:
+        """Returns whether the queried name matches one of the fault's patterns."""
         plain = name.rstrip(".").lower()
         return any(fnmatch.fnmatchcase(plain, pattern.rstrip(".").lower()) for pattern in self.names)
 
     def later(self) -> float:
-        """Seconds by which the answer is delayed."""
+        """Returns the seconds by which to delay one answer, with random jitter."""
         return max(0.0, self.delay + random.uniform(-self.jitter, self.jitter))
 
 
@@ -101,7 +102,7 @@ def serve(
 
 
 def hits(address: str) -> int | None:
-    """The queries that the server at `address` has delayed or failed; None where none of ours answers there."""
+    """Returns how many queries chaosboard's name server at `address` has delayed or failed, or None without an answer."""
     import dns.exception
     import dns.message
     import dns.query

@@ -24,7 +24,7 @@ def root_of(pid: int) -> str:
 
 
 def real_path(pid: int) -> str:
-    """The path of the resolv.conf of `pid`, links resolved, as it sees it. Raises Refused where it can have none."""
+    """Returns the process's path of resolv.conf with links resolved. Raises Refused if its folder is missing."""
     path = mounts.resolve_in_root(root_of(pid), PATH)
     if not os.path.isdir(root_of(pid) + os.path.dirname(path)):
         raise Refused(
@@ -34,7 +34,7 @@ def real_path(pid: int) -> str:
 
 
 def read(pid: int, path: str) -> str | None:
-    """The text of the file; None where it is missing."""
+    """Returns the text of a file as the process sees it, or None if it is missing. Raises Refused."""
     try:
         return Path(root_of(pid) + path).read_text(errors="replace")
     except FileNotFoundError:
@@ -109,7 +109,7 @@ def refuse_covered(path: str) -> None:
 
 
 def own_names(environ: Mapping[str, str]) -> list[str]:
-    """The host names that chaosboard itself must resolve, as `REDIS_URL needs redis.example`."""
+    """Lists the host names that chaosboard itself must resolve, as texts such as `REDIS_URL needs redis.example`."""
     wanted = {
         key: value
         for key, value in environ.items()

@@ -128,7 +128,7 @@ class Monitor:
             debt = max(0.0, debt + (time.thread_time() - used) / MAX_LOAD - (time.monotonic() - began))
 
     def _collect(self) -> None:
-        """Hands each process that has ended to its lineage."""
+        """Records the exit of each watched process that has ended, with its exit code."""
         ready = self._epoll.poll(0) if self._epoll else []
         at, deadline = now_ns(), time.monotonic() + STATUS_TIMEOUT
         for pidfd, _ in ready:

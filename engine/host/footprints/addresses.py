@@ -76,7 +76,7 @@ def _resolve_ips(host: str, *, look_up: bool) -> set[str]:
 
 
 def _listening_sockets(ip: str, port: int) -> dict[str, str]:
-    """Returns the address to which each socket that answers there is bound, by its link in /proc/PID/fd."""
+    """Returns the bound address of each local socket that answers at `ip` and `port`, by its link in /proc/PID/fd."""
     if not sockets.is_local(ip):
         return {}
     endpoints = ports.endpoints("self", ports.TCP).items()

@@ -70,7 +70,7 @@ class Client:
         return self._running is not None and self._running[0].poll() is None
 
     def start(self, module: str, home: Path, environ: Mapping[str, str], log: IO[bytes]) -> bool:
-        """Runs the module, which calls `server.main`. Returns whether it has imported everything."""
+        """Starts `module` as the fork server, and returns whether it has finished its imports."""
         own, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         with theirs:
             process = subprocess.Popen(

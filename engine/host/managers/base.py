@@ -32,7 +32,7 @@ class Manager(ABC):
         return ""
 
     def why_not_keep_down(self) -> str:
-        """Why `keep_down` would do harm; "" where it would not."""
+        """Returns why it is unsafe to keep the node down under this manager, or "" if it is safe."""
         return ""
 
     def why_delayed(self) -> str:
@@ -44,7 +44,7 @@ class Manager(ABC):
         """The pid of the process that runs as the node now; 0 where there is none."""
 
     def why_not_ready(self, pid: int) -> str:
-        """What a process that was started again does not do yet, as a clause; "" where it works."""
+        """Returns a clause on what the restarted process doesn't do yet, or "" if it is ready."""
         return ""
 
     def is_loading(self) -> bool:
@@ -52,7 +52,7 @@ class Manager(ABC):
         return False
 
     def stop(self) -> bool:
-        """Has the manager stop the node; False where that is left to a signal."""
+        """Asks the manager to stop the node. Returns False if the caller must send a signal instead."""
         return False
 
     def start(self, captured: Captured) -> bool:
@@ -61,4 +61,4 @@ class Manager(ABC):
 
     @abstractmethod
     def keep_down(self, captured: Captured, alive: Callable[[], bool]) -> None:
-        """Keeps what the manager starts from serving while `alive()`, and leaves nothing behind if it is killed."""
+        """Keeps the node's restarted processes from serving while `alive()`. It leaves nothing behind if killed."""

@@ -33,7 +33,7 @@ class Failover(Manager):
 
     @classmethod
     def of_server(cls, data: Path, argv: Sequence[str], replicates: bool) -> Self | None:
-        """Returns the manager if it has started the orphaned server of this directory and command."""
+        """Returns this manager if it started the orphaned server with this data directory and command, or None."""
         return None
 
     @staticmethod
@@ -50,8 +50,8 @@ class Failover(Manager):
         return f"{self.name} would start the server while its files are changed. Choose another fault."
 
     def why_not_keep_down(self) -> str:
-        """Returns why `keep_down` is refused: pg_autoctl waits forever for a server that is killed as it starts, and a
-        held one goes on as a primary.
+        """Returns why the server can't be kept down: if it is killed while it starts, pg_autoctl waits forever, and if it
+        is held, it resumes as a primary.
         """
         return (
             f"If a server managed by {self.name} is kept down, it could come back as a second primary. "
@@ -118,7 +118,7 @@ def list_parents() -> list[str]:
 
 
 def starters() -> dict[str, type[Failover]]:
-    """Returns the subclasses of `engine.managers`, by the name that undo records have for each."""
+    """Returns the classes of the managers that leave their server as an orphan, by their name in undo records."""
     servers = local_servers.list_types(only_built_in=True)
     listings = filter(None, (kinds.facts_of(cls.kind)._starters for cls in servers))
     return {name: cls for listing in listings for name, cls in pkgutil.resolve_name(listing)().items()}

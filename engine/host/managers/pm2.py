@@ -87,7 +87,7 @@ class Pm2(Manager):
         return bool(self.shared_port) and not processes.listeners(self.shared_port)
 
     def is_resting(self) -> bool:
-        """Whether pm2 has given the app up, or waits for its restart delay."""
+        """Returns whether pm2 has given up on the app, or is waiting out its restart delay."""
         return any(app.status in ("errored", "stopped") for app in self._apps())
 
     def stop(self) -> bool:
@@ -136,7 +136,7 @@ class Pm2(Manager):
 
 
 def find(pid: int, port: int | None) -> Pm2 | None:
-    """The app that `pid` belongs to; with all its instances if it was found by a port that they share."""
+    """Returns the pm2 app that `pid` belongs to, or None. If its instances share `port`, all are included."""
     line = [pid, *processes.ancestors(pid)]
     for root, parent in itertools.pairwise(line):
         if path := pm2_daemon.socket_of(parent):

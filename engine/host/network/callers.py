@@ -48,7 +48,7 @@ def opened_by(pid: int) -> list[str]:
 
 
 def recent_at(pid: int, port: int) -> list[str]:
-    """The far ends of the connections to a port in the network of `pid`, with closed ones that the kernel still lists."""
+    """Returns the peer addresses of the open and recently closed connections to `port` in the network of `pid`."""
     found = []
     for table, listens in ports.TCP.items():
         with suppress(OSError), open(f"/proc/{pid}/net/{table}") as lines:
@@ -59,7 +59,7 @@ def recent_at(pid: int, port: int) -> list[str]:
 
 
 def _peers(pid: int | str, but: Container[int] = ()) -> dict[str, str]:
-    """The far end of each connection in the network of `pid`, by what a link in /proc/PID/fd says of it.
+    """Returns the peer address of each connection in the network of `pid`, by its link in /proc/PID/fd.
 
     Those at the local ports `but` are left out.
     """
@@ -73,7 +73,7 @@ def _peers(pid: int | str, but: Container[int] = ()) -> dict[str, str]:
 
 
 def pool_manager_of(process: psutil.Process) -> psutil.Process:
-    """The process that manages the pool to which `process` belongs; `process` itself if there is none."""
+    """Returns the master of the worker pool that `process` belongs to, or else `process` itself."""
     while (parent := process.parent()) and _is_in_pool(process, parent):
         process = parent
     return process

@@ -31,7 +31,7 @@ class Server:
 
 
 def servers() -> list[Server]:
-    """All servers of this host but the parts of chaosboard and what keeps the host reachable."""
+    """Returns the servers of this host, except chaosboard's own and those that keep the host reachable."""
     try:
         connections = psutil.net_connections("tcp")
     except psutil.AccessDenied:  # not on Linux
@@ -60,7 +60,7 @@ def reachable_address(host: str, port: int) -> str:
 
 
 def _ancestors(pid: int) -> list[int]:
-    """The ancestors of a process, its parent first."""
+    """Returns the pids above `pid`, its parent first."""
     elders: list[int] = []
     with suppress(psutil.Error):
         while pid > 1 and (pid := psutil.Process(pid).ppid()):

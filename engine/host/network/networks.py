@@ -48,10 +48,7 @@ def is_in_other_network(pid: int) -> bool:
 
 
 def path(namespace: int, but: Iterable[int] = ()) -> str:
-    """Returns a file by which the namespace with this inode can be entered, or "" if only the processes `but` keep it.
-
-    "" where nothing else keeps the namespace.
-    """
+    """Returns a file for entering the network namespace with this inode, or "" if only the processes `but` keep it."""
     pids = (pid for pid in psutil.pids() if pid not in but)
     places = [Path("/proc/self/ns/net"), *(Path(f"/proc/{pid}/ns/net") for pid in pids)]
     for folder in _NAMED_NAMESPACES:
@@ -82,7 +79,7 @@ def inode_or_zero(pid: int | str) -> int:
 
 
 def refuse_last_in_namespace(namespace: int, family: list[int]) -> None:
-    """Raises Refused where only the processes `family` keep a network namespace."""
+    """Raises Refused if the network namespace would vanish when the processes `family` end."""
     if namespace not in (0, inode_or_zero("self")) and not path(namespace, family):
         raise Refused(
             f"Stopping pid {family[0]} would delete its network namespace, so the process "
@@ -195,7 +192,7 @@ def bound_ports(pids: Iterable[int], namespace_of: int) -> list[int]:
 
 
 def lifeline_ports(pid: int) -> list[int]:
-    """The ports in the namespace of `pid` that keep this host and chaosboard reachable: they are never blocked."""
+    """Returns the ports in the network of `pid` that keep this host and chaosboard reachable. Faults spare them."""
     namespace, pids = namespace_inode(pid), []
     for process, name in processes.each_with("name"):
         with contextlib.suppress(OSError, psutil.Error, EngineError):

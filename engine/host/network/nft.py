@@ -150,7 +150,7 @@ def marks() -> dict[str, str | None]:
 
 
 def redirects() -> list[tuple[str, int, int]]:
-    """(mark, port, port of the link proxy) of each redirection by chaosboard in the network namespace of this thread."""
+    """Returns (mark, port, link proxy's port) for each redirection that chaosboard made in this thread's network."""
     unreadable = _unreadable_tables()
     readable = (mark for mark in marks() if table_of(mark) not in unreadable)
     rules = ((mark, re.search(r"dport (\d+) redirect to :(\d+)", "".join(read(mark)))) for mark in readable)
@@ -199,7 +199,7 @@ def _table_definition(family: str, mark: str, body: str) -> str:
 
 
 def lease(seconds: float) -> str:
-    """The line of a table by which the kernel itself ends the rules with LEASED."""
+    """Returns the definition of the set `live`, whose expiry after `seconds` turns off the rules that use LEASED."""
     return f" set live {{ type mark; flags timeout; elements = {_element_with_timeout(seconds)} }}"
 
 
@@ -228,7 +228,7 @@ def refuse_unreadable() -> None:
 
 
 def _unreadable_tables() -> frozenset[str]:
-    """The tables of others that have sets, if libnftables crashes on one of them."""
+    """Returns the names of other programs' tables with sets if libnftables crashes on them, or else none."""
     with contextlib.suppress(OSError, EngineError):
         with_sets = nft_tables.with_sets()  # first, since other faults make and delete their tables meanwhile
         ours = state.state_id(state.root())

@@ -38,7 +38,7 @@ class Log:
         raise OSError(errno.EPERM, "no log group is free")
 
     def receive(self, most: int) -> Iterator[tuple[bool, bytes]]:
-        """Up to `most` packets, each with whether this network namespace sends it."""
+        """Yields up to `most` logged packets, each as (whether it is outgoing, its bytes)."""
         for values in packet_queue.receive_messages(self.socket, _PACKET, most):
             if _PAYLOAD in values:
                 yield values[_PACKET_HEADER][2] == OUTPUT, values[_PAYLOAD]

@@ -90,7 +90,7 @@ class Queue:
             netlink.ask(kernel, begin + rule + end)
 
     def receive(self, most: int) -> Iterator[Packet]:
-        """Up to `most` packets that have arrived."""
+        """Yields up to `most` packets that wait in the queue, without blocking."""
         for values in receive_messages(self.socket, _PACKET, most):
             id, _, hook = struct.unpack("!IHB", values[_PACKET_HEADER])
             mark = int.from_bytes(values.get(_MARK, b""), "big")

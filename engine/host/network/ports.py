@@ -40,7 +40,7 @@ def free(port: int, host: str = "127.0.0.1") -> bool:
 
 
 def choose(count: int, preferred: tuple[int, ...] = (), offset: int = 0) -> list[int]:
-    """`count` free ports: the preferred ones if all are free, else some of SERVER_PORTS at random.
+    """Returns `count` free ports: the preferred ones if all are free, or else random ones of SERVER_PORTS.
 
     For servers that also listen on their port plus `offset`, the same holds for that second port.
     """
@@ -63,7 +63,7 @@ def choose(count: int, preferred: tuple[int, ...] = (), offset: int = 0) -> list
 
 
 def claim(port: int) -> bool:
-    """Keeps other processes from choosing `port` too until its server listens. False where one has chosen it.
+    """Reserves `port` against other chaosboard processes until its server listens. Returns False if it is taken.
 
     The claim is a name that the kernel gives to one socket at a time (Linux only); the newest MAX_CLAIMS are kept.
     """

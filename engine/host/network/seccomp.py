@@ -79,7 +79,7 @@ def explain(error: OSError) -> str:
 
 
 def why_not_started(program: str) -> str:
-    """Cause and remedy if the program is a snap: its launcher needs rights that a filtered process can't gain."""
+    """Returns the cause and the remedy if the program is a snap, whose launcher needs rights that seccomp denies it."""
     path = shutil.which(program)
     if not path or os.geteuid() == 0:
         return ""
@@ -111,7 +111,7 @@ def intercept_connect() -> int:
 
 
 def copy_file(pidfd: int, file: int) -> int:
-    """A copy of an open file of another process. Raises OSError."""
+    """Returns a duplicate of the descriptor `file` of the process behind `pidfd`. Raises OSError."""
     return call("syscall", _PIDFD_GETFD, pidfd, file, 0)
 
 

@@ -55,7 +55,7 @@ def pack_address(text: str) -> bytes | None:
 
 
 def unmap_ipv4(address: bytes) -> bytes:
-    """The IPv4 address within a mapped one, which is what packets carry; any other as it is."""
+    """Unwraps an IPv4-mapped IPv6 address, since packets carry the IPv4 form. Others stay as they are."""
     return address[12:] if address[:12] == bytes(10) + b"\xff\xff" else address
 
 
@@ -93,7 +93,7 @@ def read_datagram(packet: bytes) -> tuple[Ends, bytes] | None:
 
 
 def flip_random_bit(packet: bytes, *, mend: bool) -> bytes:
-    """The packet with one bit of its data flipped, and with `mend` a checksum that fits; empty where it has no data."""
+    """Returns the packet with one payload bit flipped, or b"" without a payload. `mend` corrects the checksum."""
     protocol, start, end = locate_payload(packet)
     segment = read(packet)
     ends, data = (segment.ends, segment.payload) if segment else read_datagram(packet) or (None, b"")

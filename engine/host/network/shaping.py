@@ -75,7 +75,7 @@ def can_shape() -> bool:
 
 
 def is_free() -> bool:
-    """Whether all devices have the kernel's own queueing disciplines, which `make` may replace."""
+    """Returns whether all devices still have the kernel's default queueing disciplines, which may be replaced."""
     from pyroute2 import IPRoute
 
     with IPRoute() as ip:

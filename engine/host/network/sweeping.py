@@ -29,7 +29,7 @@ class Sweeper:
     _seen: dict[NamespaceMark, float] = field(default_factory=dict)
 
     def sweep(self) -> list[str]:
-        """Removes what is idle; returns the marks of which something was removed."""
+        """Removes expired rules and shaping devices that have no undo record, and returns their marks."""
         if networks.why_not_change() or nft.why_not_available():
             return []
         now, idle = time.monotonic(), set[NamespaceMark]()

@@ -52,7 +52,7 @@ class Sockets:
         return Details(*_socket(answer), unacknowledged, answer[2] == _KEEPALIVE_TIMER)
 
     def user(self, ends: Ends) -> int | None:
-        """The uid that has opened the socket."""
+        """Returns the uid that opened the socket with these ends, or None if there is no such socket."""
         answer = self._ask(ends)
         return struct.unpack_from("=I", answer, _USER)[0] if answer else None
 

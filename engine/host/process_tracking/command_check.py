@@ -44,7 +44,7 @@ def program_of(name: str, folder: str, environ: Mapping[str, str]) -> str:
 
 
 def why_not_started(argv: Sequence[str], folder: str, environ: Mapping[str, str]) -> str:
-    """Why a command that a person wrote would not start, as a clause; "" if nothing shows that."""
+    """Returns a clause on why the user's command would not start, or "" if no reason shows."""
     name = argv[0]
     program = program_of(name, folder, environ)
     if not program and os.path.sep not in name:
@@ -92,7 +92,7 @@ def _interpreter(program: str) -> _Interpreter | None:
 
 
 def why_no_input(program: str, argv: Sequence[str], folder: str) -> str:
-    """Why the program would not get its script again, beginning with a verb; "" if nothing shows that."""
+    """Returns why a restart would lack its script or input, as a phrase that begins with a verb, or ""."""
     if inherited := next(filter(None, map(_INHERITED_FILE.search, argv[1:])), None):
         return f"reads {inherited[1]}, which only its parent can provide"
     if _script_argument(program, argv) == _STANDARD_INPUT:

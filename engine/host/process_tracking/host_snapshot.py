@@ -14,7 +14,7 @@ _answers: ContextVar[dict[object, Any] | None] = ContextVar("snapshot", default=
 
 @contextmanager
 def taken() -> Iterator[None]:
-    """Takes a snapshot for this block and thread: a function marked with `once` runs once for the same arguments."""
+    """Caches readings of the host in this block and thread: functions with `@once` run once per arguments."""
     token = _answers.set(_answers.get() if is_taken() else {})
     try:
         yield

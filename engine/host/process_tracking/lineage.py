@@ -74,7 +74,7 @@ class Lineage:
         return self._seeks_successors and not self.main and bool(self._line)
 
     def learn(self, pid: int) -> None:
-        """Notes what the main process looks like, to recognize a successor that never opens its port."""
+        """Notes the main process's command and surroundings, to recognize a successor that never opens its port."""
         if (line := read(pid, "cmdline")) and line != self._line:
             parent, surroundings = parent_of(pid), _surroundings(pid)
             if read(pid, "cmdline"):  # else it has ended meanwhile

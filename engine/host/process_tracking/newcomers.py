@@ -32,8 +32,8 @@ def origin(pid: int) -> Origin:
 
 
 def started_since(old: Origin, ticks: int) -> Iterator[int]:
-    """Yields the pids that the run, or the ended node's parents in its folder, have started since `ticks`. Start scripts
-    count too.
+    """Yields the pids that may replace the ended node: those that the run, or the node's parents in its folder, started
+    since `ticks`.
     """
     if processes.status(old["process"]) != "gone":
         return

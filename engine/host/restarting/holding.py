@@ -48,7 +48,7 @@ def keep_down(place: Place, alive: Callable[[], bool]) -> None:
 
 
 def hold_all(place: Place, started: Callable[[], list[int]], alive: Callable[[], bool]) -> None:
-    """Holds each process that `started` finds while `alive()`. One that listens already, or can't be held, is killed."""
+    """Freezes each process that `started` finds, while `alive()`. It kills one that listens or can't be frozen."""
     hurry()  # the supervisor must not be quicker, also on a busy machine
     held = set[int]()
     while alive():

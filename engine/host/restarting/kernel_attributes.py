@@ -39,7 +39,7 @@ Standing = Json  # by the names of the attributes
 
 
 def capture(pid: int) -> Standing:
-    """The attributes that can be read, for JSON; without changes by an active fault."""
+    """Returns the process's limits, priority and other attributes as JSON, without an active fault's changes."""
     if sys.platform != "linux":
         return {}
     standing: Standing = {}

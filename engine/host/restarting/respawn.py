@@ -49,11 +49,10 @@ def capture(
     login: tuple[str, str] = ("", ""),
     told: Sequence[str] = (),
 ) -> Launch:
-    """All that is needed to start the process again as it was; the environment may hold secrets.
+    """Returns all that is needed to start the process again as it was. The environment may hold secrets.
 
-    `restart_command` starts it where its own command line does not tell; `login` and `told` as in `given`.
-
-    Raises Unreachable where it is gone, Refused where it could not be started again as it was.
+    `restart_command`, `login` and `told` are as in `read_original_command`. Raises Unreachable if the process is gone,
+    and Refused if it could not be restarted.
     """
     try:
         process = psutil.Process(pid)
@@ -231,7 +230,7 @@ def _reap(child: "subprocess.Popen[bytes]") -> None:
 
 
 def find_unrecorded_start(launch: Launch, old: Identity, but: Collection[int] = ()) -> Identity | None:
-    """A process that `start` made from `launch` after `old`, but whose starter died before it could record that.
+    """Returns a process that was started from `launch` after `old` by a starter that died before recording it, or None.
 
     `but` are processes of other nodes.
     """

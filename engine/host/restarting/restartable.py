@@ -56,7 +56,7 @@ def _has_other(pid: int, what: str) -> bool:
 
 
 def _is_chrooted_by_itself(pid: int) -> bool:
-    """Whether its program lies outside of its root directory, but on this host, as of HAProxy."""
+    """Returns whether the process called chroot itself, as HAProxy does: its program is outside its root."""
     program, root = Path(link(f"/proc/{pid}/exe")), link(f"/proc/{pid}/root")
     try:
         same = os.path.samestat(program.stat(), os.stat(f"/proc/{pid}/exe"))
@@ -108,7 +108,7 @@ def _why_user_locked_out(process: psutil.Process) -> str:
 
 
 def user_may_start(pid: int, program: str) -> bool:
-    """Whether the user of a process may run a program in its directory. Only root can find out that it may not."""
+    """Returns whether the process's user may run `program` in its working directory. Without root it is True."""
     process = psutil.Process(pid)
     user, group = process.uids().real, process.gids().real
     if os.geteuid() != 0 or user == 0:

@@ -19,7 +19,7 @@ _MAY_LEAVE = re.compile(r"\b(break|exit|return|trap|errexit)\b|(?<!\S)-\w*e\w*\b
 
 
 def repeats_forever(pid: int) -> bool:
-    """Whether a shell ends with a loop that nothing leaves, and starts nothing in the background."""
+    """Returns whether the shell's script ends in an endless loop, and starts nothing in the background."""
     script = _COMMENT.sub("", _read_shell_script(pid))
     return bool(_ENDLESS_LOOP.search(_MERE_WAIT.sub("", script))) and not _MAY_LEAVE.search(script)
 

@@ -94,7 +94,7 @@ def _is_not_just_adopter(ancestor: int, pid: int) -> bool:
 
 
 def successor(place: Place, since: int | None = None, but: Collection[int] = ()) -> int:
-    """The pid of the process that took the place and was started after `since`; 0 where there is none.
+    """Returns the pid of the process that replaced the ended one and started after `since`, or 0.
 
     It is a child of the same supervisor with the same command line, or listens where the process did, at best both.
     `but` are processes of other nodes.
@@ -158,7 +158,7 @@ def _relative_script_path(pid: int) -> str:
 
 
 def listens(place: Place, pid: int) -> bool:
-    """Whether a process listens where the one of the place did."""
+    """Returns whether `pid` listens on an address on which the ended process listened."""
     return bool(place["endpoints"]) and bool(ports.held_by([pid], _current_listeners(place)))
 
 
@@ -193,7 +193,7 @@ def started_by(supervisor: int, pid: int) -> bool:
 
 
 def is_supervised(place: Place, pid: int) -> bool:
-    """Whether the supervisor of the place started `pid`."""
+    """Returns whether `pid` was started by the supervisor of the ended process."""
     supervisor = supervisor_of(place)
     return supervisor > 0 and started_by(supervisor, pid)
 
@@ -214,7 +214,7 @@ def is_too_early_to_start(place: Place, ended: Identity, killed: int) -> bool:
 
 
 def supervisor_of(place: Place) -> int:
-    """The nearest living ancestor, if it may start the process again; else 0."""
+    """Returns the pid of the ended process's nearest living ancestor if that may restart it, or else 0."""
     pid = next((process["pid"] for process in place["ancestors"] if status(process) != "gone"), 0)
     if not pid or _is_own(pid) or _is_at_prompt(pid, place["group"]):
         return 0
@@ -225,7 +225,7 @@ def supervisor_of(place: Place) -> int:
 
 
 def _is_own(pid: int) -> bool:
-    """Whether it is this process or a part of chaosboard."""
+    """Returns whether `pid` is this process or a part of chaosboard."""
     try:
         return pid == os.getpid() or state.PART in psutil.Process(pid).environ()
     except psutil.Error:
@@ -233,7 +233,7 @@ def _is_own(pid: int) -> bool:
 
 
 def _is_at_prompt(pid: int, group: int) -> bool:
-    """Whether it is a shell that waits for the next command, after it started the process group in the background."""
+    """Returns whether `pid` is an interactive shell at its prompt, with the process `group` in the background."""
     if sys.platform != "linux":
         return False
     try:

@@ -46,7 +46,7 @@ def is_in_container(pid: int) -> bool:
 
 
 def refuse_elsewhere(pid: int) -> None:
-    """Raises Refused for a process that is started elsewhere: in a container, or by a manager such as Patroni."""
+    """Raises Refused if a container or a manager such as Patroni starts the process, so chaosboard can't."""
     if manager := managers.find(pid):
         raise Refused(
             f"{manager.name} starts {processes.short(pid)}, so chaosboard can't change its environment.",

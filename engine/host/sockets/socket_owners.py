@@ -24,7 +24,7 @@ def sockets_of(pid: int) -> Iterator[int]:
 
 
 def holders(among: Iterable[int]) -> dict[int, list[int]]:
-    """Returns the processes that hold each socket, by its inode."""
+    """Returns the pids in `among` that hold each socket, by its inode."""
     found: dict[int, list[int]] = {}
     for pid in among:
         for inode in set(sockets_of(pid)):

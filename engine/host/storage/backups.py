@@ -99,7 +99,7 @@ class Aside:
         os.rename(self.copy, self.directory)
 
     def take_over(self, source: Path | None = None) -> None:
-        """Keeps the current content of the directory, which is on another filesystem, to put it back later.
+        """Backs up the directory's current content from another filesystem, so that the rollback can put it back.
 
         `source` is where that content is, if it is not mounted over the directory.
         """
@@ -127,7 +127,7 @@ class Aside:
         return changed
 
     def fall_back(self) -> None:
-        """Gives the node the damaged data again, on which it ran, instead of the original."""
+        """Puts the damaged data back in place of the original, on which the node did not start."""
         if not self.refused.exists():
             os.rename(self.directory, self.refused)
         if self.damaged.exists() and not os.path.lexists(self.directory):
@@ -213,5 +213,4 @@ def has_shrunk(before: Path, after: Path) -> bool:
 
 
 def changed_paths(before: Manifest, after: Manifest) -> list[str]:
-    """The paths that differ or are only in one."""
     return sorted(path for path in {*before, *after} if before.get(path) != after.get(path))

@@ -67,7 +67,7 @@ def users(directory: Path, *, place: Path | None = None) -> list[User]:
 
 
 def is_open_for_writing(process: Path, descriptor: str) -> bool:
-    """`process` is a folder of /proc. Raises OSError if the file was closed."""
+    """Returns whether a descriptor of `process`, a folder of /proc, is writable. Raises OSError if it was closed."""
     flags = (process / "fdinfo" / descriptor).read_text().partition("flags:")[2].split()[0]
     return int(flags, 8) & os.O_ACCMODE != os.O_RDONLY
 

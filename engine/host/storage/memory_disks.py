@@ -16,7 +16,6 @@ def device_name(mark: str) -> str:
 
 
 def mount_points_of(mark: str) -> list[Path]:
-    """The mount points of the fault `mark`."""
     return [Path(m.target) for m in mounts.table(os.getpid()) if m.device == device_name(mark)]
 
 

@@ -37,7 +37,7 @@ class Mount(NamedTuple):
     device: str = ""
 
     def has(self, mark: str) -> bool:
-        """Whether `mark` is a whole word of the source: the id of a container may contain a short one."""
+        """Returns whether `mark` is a whole word of the mount's source. A container's id may contain a short mark."""
         return mark in re.split(r"[^0-9a-zA-Z-]", self.source)
 
 
@@ -85,7 +85,7 @@ def holders(mark: str) -> list[int]:
 
 
 def resolve_in_root(root: str, path: str) -> str:
-    """`path` with its symbolic links resolved, as seen by a process whose root directory is `root`."""
+    """Resolves the symbolic links in `path` as a process with the root directory `root` would."""
     rest, done, links = path.split("/")[::-1], "", 0
     while rest:
         part = rest.pop()
@@ -103,7 +103,7 @@ def resolve_in_root(root: str, path: str) -> str:
 
 
 def open_directory(pid: int, path: str) -> int:
-    """A descriptor of the directory that `pid` sees at `path`: no link in it leads out of the root of `pid`.
+    """Opens the directory that `pid` sees at `path`, and returns its descriptor. No link leads out of its root.
 
     Raises Refused or Unreachable.
     """

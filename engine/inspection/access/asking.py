@@ -20,14 +20,14 @@ LOOPBACK = ("localhost", "127.0.0.1", "::1")
 
 
 def over_ssh(service: Target, hosts: Mapping[str, str], user: str = "") -> list[NodeAccess]:
-    """Logs in to the host that `hosts` has for each node's name. A host's error becomes the problem of its node."""
+    """Finds each node's process over SSH at its host in `hosts`. An error becomes that node's problem."""
     nodes = [node for node in service.nodes if node.name in hosts]
     with ThreadPoolExecutor(MAX_PARALLEL) as pool:
         return list(pool.map(lambda node: _ask_with_sudo_first(node, hosts[node.name], user), nodes))
 
 
 def through_agents(service: Target) -> list[NodeAccess]:
-    """Asks all agents that run for each remote node. The agent on the host with the node's address answers for it."""
+    """Finds each remote node's process by asking all running agents. Only the one on the node's host answers."""
     agents = sorted(agent.present())
     with ThreadPoolExecutor(MAX_PARALLEL) as pool:
         asked = {
@@ -101,6 +101,6 @@ def _locate_node(node: Node, name: str, params: Json) -> NodeAccess | None:
 
 
 def _replace_loopback_host(address: str, node: Node) -> str:
-    """Replaces a loopback host by the node's host: a manager may call the coordinator's member on its own host that way."""
+    """Replaces a loopback host in a coordinator's address by the node's host, so that others can reach it."""
     host, port = split_address(address)
     return f"{node.address.rpartition(':')[0]}:{port}" if host in LOOPBACK else address

@@ -106,7 +106,7 @@ class SshOption:
 
 
 def next_command(command: str, source: str, services: Sequence[Target], more: Sequence[str] = ()) -> str:
-    """Returns how to go on if nodes on other hosts have no driver, or else "". A password in the URL is encrypted."""
+    """Returns advice with the `--ssh` command if remote nodes have no driver, or "". A URL's password is encrypted."""
     if not (
         hosts := [
             node.host for service in services for node in remote_nodes(_only_nodes_without_driver(service))

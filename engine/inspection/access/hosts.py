@@ -28,7 +28,7 @@ def remote_nodes(service: Target) -> list[Node]:
 
 
 def ssh_hosts(service: Target) -> dict[str, str]:
-    """Returns the SSH host of each remote node, by the node's name. It asks only the name server."""
+    """Returns the SSH host of each remote node, by the node's name. It resolves names, but logs in nowhere."""
     nodes = remote_nodes(service)
     aliases = _aliases() if any(node.control != "ssh" for node in nodes) else {}
     with ThreadPoolExecutor(MAX_LOOKUPS) as pool:
@@ -54,7 +54,7 @@ def _choose_ssh_host(node: Node, aliases: Mapping[str, set[str]]) -> str:
 
 
 def _aliases() -> dict[str, str]:
-    """Returns the address of each host in ~/.ssh/config. The login reports a file that can't be read."""
+    """Returns the address of each host in ~/.ssh/config, or {} if that can't be read. The login will report why."""
     file = Path(CONFIG).expanduser()
     with suppress(EngineError, OSError):
         if file.exists():

@@ -40,7 +40,7 @@ class NodeAccess:
 
     @property
     def label(self) -> str:
-        """A few words for a table: how the node is reached, or why it is not."""
+        """Returns a few words for a table on how the node is reached, or why it is not."""
         if not self.driver:
             return LABELS.get(self.cause, "No access")
         if "agent" in self.driver:

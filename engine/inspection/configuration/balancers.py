@@ -53,7 +53,7 @@ def routes_of(pid: int) -> dict[int, Route]:
 
 
 def settings_at(address: str) -> dict[str, str]:
-    """Returns the known balancer or pooler of this host that listens there, with the settings that can be read."""
+    """Returns the program and check settings of the local balancer or pooler at `address`, or {} if there is none."""
     with suppress(psutil.Error, OSError, ValueError):
         host, port = split_address(address)
         for pid in sorted(processes.listeners(port)) if processes.is_local(host) else ():
@@ -78,7 +78,7 @@ def _configuration_texts(pid: int, program: str, argv: Sequence[str]) -> Iterato
 
 
 def _path_in_process(pid: int, name: str) -> Path:
-    """The file that a process means by a name."""
+    """Returns the path on this host of the file that the process knows as `name`."""
     return Path(f"/proc/{pid}", "root" if name.startswith("/") else "cwd", name.lstrip("/"))
 
 

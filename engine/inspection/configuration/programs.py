@@ -104,9 +104,7 @@ def image_name(image: str) -> str:
 
 
 def _names(word: str) -> tuple[str, str]:
-    """Returns a word as the name of a program and of a class: `redis-server` for its path, `QuorumPeerMain` for its full
-    name.
-    """
+    """Returns the word's file name and its class name, such as `redis-server` or `QuorumPeerMain`."""
     name = os.path.basename(word.partition(" ")[0].rstrip(":"))
     return name, name.rpartition(".")[2]
 
@@ -118,7 +116,7 @@ def service_name(
     environment: Mapping[str, str] | None = None,
     built_as: str = "",
 ) -> str:
-    """What people may call the service: its application, script, package or directory, or else the program.
+    """Suggests a name for the service from its application, script, package or directory, or else its program.
 
     `folder` is the working directory of the process. `built_as` is a name that its files give it.
     """
@@ -167,7 +165,7 @@ def _last_specific_part(parts: Sequence[str]) -> str:
 
 
 def _name_from_script(words: Sequence[str], folder: str) -> str:
-    """What an interpreter runs: `shop` for `-m shop`, `/srv/shop.py` and `/srv/shop/index.js`; "" for code."""
+    """Returns the name of what an interpreter runs, such as `shop` for `-m shop` or `/srv/shop/index.js`, or ""."""
     rest = iter(words)
     for word in rest:
         if word in ("-c", "-e", "-S"):
@@ -206,10 +204,10 @@ def _name_in_package_json(folder: str) -> str:
 
 
 def stem(name: str) -> str:
-    """The name without what tells the members of a cluster apart: `pg` for pg1, pg-b and pg-replica-2."""
+    """Strips what tells a cluster's members apart from a name: `pg` for pg1, pg-b and pg-replica-2."""
     return MEMBER.sub("", name, count=1) or name
 
 
 def likeness(program: str, words: Sequence[str]) -> str:
-    """The same text for servers that were started alike: only numbers differ, as of ports and nodes."""
+    """Returns a key that is equal for servers whose commands differ only in numbers, such as ports."""
     return VARIABLE.sub("#", " ".join([program, *words]))

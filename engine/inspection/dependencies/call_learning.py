@@ -164,7 +164,7 @@ def _behind(name: str, needs: dict[str, list[str]]) -> list[str]:
 
 
 def _discover_new_services(calls: CallMap, known: Sequence[Target], *, ask: bool) -> dict[Party, Discovered]:
-    """Returns the new services under free names. Servers that were started alike are nodes of one."""
+    """Discovers the called servers that are not known yet, by party. Servers that were started alike form one service."""
     parties = [party for party in calls.parties if ask or not party.is_guess]
     endpoints = [replace(e, calls=frozenset()) for party in parties for e in party.endpoints]
     called = {endpoint.key for endpoint in endpoints}
@@ -201,7 +201,7 @@ def _add_followers(called: Sequence[Discovered], known: Sequence[Target]) -> tup
 
 
 def _is_part_of(party: Party, one: Discovered) -> bool:
-    """Whether discovery counts the party's port among those of a service, as it does with a manager's API."""
+    """Returns whether the party's port is a further port of the discovered service, such as its manager's API."""
     hosts = {node.host for node in one.service.nodes}
     return any(
         e.address and e.own_port in one.other_ports and split_address(e.address)[0] in hosts

@@ -66,7 +66,7 @@ class Call(NamedTuple):
 
 
 def family_of(service: Target) -> list[int]:
-    """Returns the processes of its nodes that can be seen on this host."""
+    """Returns the pids of the service's nodes that are visible on this host, with their descendants."""
     return [pid for node in service.nodes for pid in _pids_of(node)]
 
 
@@ -109,7 +109,7 @@ class CallMap:
 
     @property
     def unseen(self) -> list[str]:
-        """The applications whose processes are out of sight."""
+        """Returns the names of the applications whose processes can't be found on this host."""
         applications = (
             p for p in self.parties if p.service and (p is self.parties[0] or p.service.depends_on)
         )
@@ -117,7 +117,7 @@ class CallMap:
 
     @property
     def managers(self) -> list[Endpoint]:
-        """The endpoints of the managers of new servers. The watch may have seen no call to them."""
+        """Returns the endpoints of the new servers' failover managers, to which no call may have been recorded."""
         servers = [party for party in self.parties if party.endpoints and party.endpoints[0].noun == "pid"]
         return [endpoint for party in servers for endpoint in self._places.manager(party.pids)]
 
@@ -130,7 +130,7 @@ class CallMap:
         return len({(each.host, each.port) for each in lost if each.port not in entry} - found)
 
     def unheard(self) -> Iterator[tuple[Party, Party]]:
-        """Yields each caller and listed dependency without a call, where a short one over a Unix socket could explain that."""
+        """Yields each caller and listed dependency between which no call was seen, although a Unix socket may hide one."""
         on_sockets = {pid for each in self._record.listeners if each.path for pid in each.pids}
         seen = {(call.caller, call.called) for call in self.calls}
         for caller, called in product(
@@ -211,7 +211,7 @@ class CallMap:
         return party
 
     def _is_peer_port(self, caller: Party, called: Endpoint) -> bool:
-        """Whether a node of a cluster calls another one. A replica calls the port for clients, which is the lowest."""
+        """Returns whether a node calls a cluster peer's internal port. A replica calls the lowest, that for clients."""
         if not (caller.pids and is_cluster_software(called)) or called.kind not in ("", caller.kind):
             return False
         pids = _places.pids_of_endpoint(called)
@@ -304,7 +304,7 @@ class CallMap:
 
 
 def _is_of_host(connect: call_record.Connect) -> bool:
-    """Whether it goes to a name server, or to a link-local address such as a cloud's metadata service."""
+    """Returns whether the connection goes to a name server, or a link-local address such as a cloud's metadata service."""
     return connect.port == DNS or bool(connect.port and ip_address(connect.host).is_link_local)
 
 
@@ -330,7 +330,7 @@ def _is_port_mapper(listener: call_record.Listener) -> bool:
 
 
 def _is_peer(caller: Party, connect: call_record.Connect) -> bool:
-    """Whether it leads to another port of one of the caller's own nodes, on another host."""
+    """Returns whether the connection goes to the host of one of the caller's own nodes, in a service on several hosts."""
     nodes = caller.service.nodes if caller.service else ()
     return len({node.host for node in nodes}) > 1 and any(
         node.host in (connect.host, connect.name) for node in nodes

@@ -58,7 +58,7 @@ async def _play_journey(journey: Journey, services: Sequence[Target]) -> bool:
 
 
 def _reading_parts(journey: Journey) -> Iterator[Journey]:
-    """Yields the requests up to the first that changes data, and then the later ones that need nothing of it."""
+    """Yields read-only journeys: the requests before the first write, and each later read that stands alone."""
     first = tuple(takewhile(lambda request: not request.changes_data, journey.requests))
     later = (
         request

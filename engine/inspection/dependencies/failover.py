@@ -16,7 +16,7 @@ TURNS = 10  # in which that time is spent, so that an import or a stall of this 
 
 
 def failover_of(service: Target, *, live: bool = True) -> Failover:
-    """The longest failover by the settings of the nodes, or else by the defaults of the kind. Never raises.
+    """Returns the longest failover time by the nodes' settings, or else by the kind's defaults. Never raises.
 
     Without `live`, no node is asked.
     """

@@ -32,5 +32,5 @@ def with_followers(called: Discovered, taken: Collection[str]) -> Discovered:
 
 
 def _extent(service: Target) -> tuple[int, int]:
-    """Returns the number of its nodes, and of those with a driver."""
+    """Returns how many nodes the service has, and how many of them have a driver."""
     return len(service.nodes), sum(bool(node.control) for node in service.nodes)

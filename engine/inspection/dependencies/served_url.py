@@ -45,7 +45,7 @@ def service_at_url(url: str) -> Discovered:
 
 
 def is_data_store(service: Target) -> bool:
-    """Whether its kind, or else its program or port, is that of a database or broker. Sends nothing."""
+    """Returns whether the service is a database or broker, by its kind, program or port. It sends nothing."""
     node = service.nodes[0]
     if service.kind != "http":
         return bool(kinds.facts_of(service.kind).membership)
@@ -54,14 +54,14 @@ def is_data_store(service: Target) -> bool:
 
 
 def health_pages(service: Target) -> list[Json]:
-    """The pages that the settings of its process name and that answer well, as fields of its connection."""
+    """Returns the working health pages that the settings of the service's process name, as connection fields."""
     node = service.nodes[0]
     pages = next((endpoint.health_pages for endpoint in _local_endpoints(node.host, node.port)), ())
     return run_in_thread(healthy_pages(node.address, service.connection, pages)) if pages else []
 
 
 def other_ports(service: Target) -> list[int]:
-    """The further ports of its process or container that discovery may ask, such as one for management."""
+    """Returns the other ports of the service's process or container that discovery may ask, such as a management port."""
     node = service.nodes[0]
     own = next(iter(_local_endpoints(node.host, node.port)), None)
     if own is None or own.balances:

@@ -109,7 +109,7 @@ def _read_boot_settings(command: own_code.JavaCommand) -> Boot:
 
 
 def _jar_contents(entries: Sequence[Path]) -> Iterator[str]:
-    """The libraries and classes inside its jar, also where that was unpacked."""
+    """Yields the names of the libraries and classes in the application's jar, also if it is unpacked."""
     for entry in entries:
         with suppress(OSError, zipfile.BadZipFile):
             if entry.is_dir():

@@ -64,7 +64,7 @@ class Settings:
 
 
 def canonical(name: str) -> str:
-    """The same text for `server.servlet.context-path`, `server.servlet.contextPath` and SERVER_SERVLET_CONTEXT_PATH."""
+    """Normalizes a property's name, so that `context-path`, `contextPath` and CONTEXT_PATH are equal."""
     return re.sub(r"[^a-z0-9]", "", name.lower())
 
 
@@ -194,7 +194,7 @@ class _Files:
                         }
 
     def _files(self, location: str, names: Sequence[str], suffix: str) -> list[str]:
-        """`.env[.properties]` is a file with the format of that extension."""
+        """Returns the files to try for a location and a profile's `suffix`. `.env[.properties]` gives a format."""
         if not location.endswith("/"):
             stem, extension = os.path.splitext(location)
             return (

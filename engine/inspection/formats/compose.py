@@ -188,7 +188,7 @@ class Project:
                 )
 
     def _has_server(self, names: set[str]) -> bool:
-        """Whether one of them is a known server, such as a broker."""
+        """Returns whether one of these compose services runs a known server, such as a broker."""
         return any(kind_of_image(self.services[name]) for name in names & self.services.keys())
 
     def _replicas(self, name: str) -> int:

@@ -49,7 +49,7 @@ class Scope:
         return replace(self, chain=(*self.chain, place))
 
     def file(self, name: Field, subject: str, *, is_optional: bool = False) -> Path | None:
-        """The file with this name; None, with a note, where it can't be read."""
+        """Returns the path of the file that `name` refers to. If it can't be read, it notes why and returns None."""
         filled = self.fill(name)
         file = self.folder and self.folder / os.path.expanduser(filled.text.replace("\0", ""))
         if file and os.path.isfile(file):
@@ -239,7 +239,7 @@ def _env_files(written: Field, scope: Scope, subject: str) -> dict[str, Filled]:
 
 
 def _networks(written: Field, scope: Scope) -> dict[str, Any]:
-    """Each network, with the service's aliases and addresses in it."""
+    """Returns the service's aliases and addresses, by the name of each of its networks."""
     if not isinstance(written.value, dict):
         return {name.text: {} for name in _entries("networks", written, scope)}
     networks = {}
@@ -274,7 +274,6 @@ def _environment(written: Field, scope: Scope) -> dict[str, Any]:
 
 
 def _to_short_port_syntax(port: Field) -> Field:
-    """The short syntax for a port in the long one."""
     if not isinstance(port.value, dict):
         return port
     host, published, target, protocol = (

@@ -98,7 +98,7 @@ class Variables:
 
 
 def _find_closing_brace(text: str, position: int) -> int:
-    """Where the brace closes that is open at `position`. As in Compose, the last one does if none balances it."""
+    """Returns the index of the brace that closes the one open at `position`, or else of the last, as Compose does."""
     depth = 1
     for brace in BRACE.finditer(text, position):
         depth += 1 if brace[0] == "{" else -1

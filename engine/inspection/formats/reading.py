@@ -49,7 +49,7 @@ class Reading:
         self._notes: dict[str, dict[str, None]] = {}
 
     def note(self, subject: str, text: str) -> None:
-        """Records what is skipped or unresolved."""
+        """Adds a note for the user on something that was skipped or could not be resolved."""
         self._notes.setdefault(printable(cut(subject)), {})[printable(text)] = None
 
     @property

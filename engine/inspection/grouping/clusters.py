@@ -54,8 +54,8 @@ def _guess_groups(nodes: Mapping[Member, Ports]) -> dict[Member, str]:
 
 
 def _without_helper_ports(sockets: frozenset[str], kind: str) -> list[str]:
-    """Drops the addresses of helpers that unrelated nodes may share, such as a port mapper. A later step covers these
-    ports of a meshed kind.
+    """Drops the addresses of helpers that unrelated nodes may share, such as a port mapper. `_connected_pairs` covers
+    these ports later.
     """
     facts = kinds.facts_of(kind)
     shared = tuple(f":{port}" for port in facts.auxiliary_ports.get("", ()) if facts.meshed)
@@ -85,7 +85,7 @@ def _cluster_key(endpoint: Endpoint, spoken: Spoken) -> str:
 
 
 def _replication_pairs(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
-    """Each primary with a replica of it. Pods stay with their workload, since a selector finds only one."""
+    """Returns each (primary, replica) pair. Pods are left out, since a selector finds only one workload."""
     members = {ports[0][0].key: member for member, ports in nodes.items()}
     stores = [
         main for main, *_ in nodes.values() if _is_store(*main) and "kubernetes" not in main[0].selector
@@ -94,7 +94,7 @@ def _replication_pairs(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Memb
 
 
 def _pairs_naming_each_other(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
-    """The pairs that report the same cluster, and in which one names the other. Pods stay with their workload."""
+    """Returns the pairs of nodes, except pods, that report the same cluster and of which one lists the other."""
     told = [
         (member, endpoint, spoken.membership)
         for member, ((endpoint, spoken), *_) in nodes.items()
@@ -109,7 +109,7 @@ def _pairs_naming_each_other(nodes: Mapping[Member, Ports]) -> list[tuple[Member
 
 
 def _connected_pairs(nodes: Mapping[Member, Ports]) -> list[tuple[Member, Member]]:
-    """The pairs of a meshed kind in which one node calls any port of the other."""
+    """Returns the pairs in which one node calls any port of the other, for kinds whose nodes all interconnect."""
     software = {
         member: name
         for member, ports in nodes.items()

@@ -11,7 +11,7 @@ GENERAL = ("tcp", "grpc", "http")  # any other kind has answered in the protocol
 
 
 def mark_peer_ports(own: Sequence[Port], everything: Sequence[Endpoint]) -> list[Port]:
-    """The ports of one node, with those for its peers marked as auxiliary."""
+    """Returns the ports of one node, with those that only its cluster's peers use marked as auxiliary."""
     node = own[0][0]
     if len(own) == 1 or node.balances:
         return list(own)

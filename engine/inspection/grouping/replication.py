@@ -33,6 +33,6 @@ def pairs(ports: Sequence[Port]) -> list[tuple[Endpoint, Endpoint]]:
 
 
 def roles(ports: Sequence[Port]) -> dict[str, str]:
-    """`primary` or `replica` by the key of each endpoint that takes part in replication."""
+    """Returns `primary` or `replica` for each endpoint that takes part in replication, by its key."""
     found = pairs(ports)
     return {source.key: "primary" for _, source in found} | {replica.key: "replica" for replica, _ in found}

@@ -41,7 +41,7 @@ async def with_memberships(ports: Sequence[Port]) -> list[Port]:
 
 
 async def with_membership(endpoint: Endpoint, spoken: Spoken, *, any_software: bool = False) -> Port:
-    """Adds the node's membership, or the problem with it. `any_software` also tries the readers of other programs."""
+    """Asks the node for its role and members, and adds the answer or problem. `any_software` tries all readers."""
     # The check of a Sentinel goes on to its primary, so the Sentinel may answer although the check has failed.
     if endpoint.balances or not (spoken.heard or spoken.connection.get("sentinel")):
         return endpoint, spoken

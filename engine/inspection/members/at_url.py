@@ -115,7 +115,7 @@ def _endpoints(url: Url, addresses: Sequence[str], connection: Json) -> list[End
 
 
 def _with_both_logins(url: Url, found: Discovery, of_servers: Json) -> Discovery:
-    """Searches again from all nodes that were found with the Sentinels' login, now each with its own."""
+    """Repeats the search from the found nodes, with the Sentinels' login for Sentinels and `of_servers` for the rest."""
     given: list[Endpoint] = []
     for service in sorted(
         (one.service for one in found.services), key=lambda one: bool(one.connection.sentinel)

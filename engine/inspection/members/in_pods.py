@@ -32,7 +32,7 @@ class Way:
 
 
 def services_in(ports: PodPorts, ways: Sequence[Way], of_servers: Json, source: str) -> Discovery:
-    """Returns the store with all its pods, and its helpers; nothing if the ways lead only to poolers.
+    """Returns the store behind the user's addresses, with its pods and helpers, or nothing for mere poolers.
 
     `of_servers` is the servers' login, if the helpers have another one.
     """
@@ -125,7 +125,7 @@ class _Search:
 
 
 def _is_front(node: Found, nodes: Sequence[Found]) -> bool:
-    """Tells whether it is a pooler or balancer. An unknown one is in a Deployment, and has the ID of another pod."""
+    """Returns whether the pod is a pooler or balancer: a known one, or a Deployment's that reports another pod's ID."""
     endpoint = node.endpoint
     if endpoint.software in (*BALANCERS, *kinds.facts_of(node.spoken.kind).poolers):
         return True

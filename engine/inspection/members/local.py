@@ -37,7 +37,7 @@ class Local:
         )
 
     def at(self, ips: Collection[str], port: int) -> Endpoint | None:
-        """Returns the server at these addresses of one name; None if they lead to different servers."""
+        """Returns the local server at `port` of one name's IP addresses, or None if there is none or they differ."""
         found = [endpoint for ip in sorted(ips) if (endpoint := self._server_at_ip(ip, port))]
         servers = {address_owners.server_at(ip, port) for ip in ips} - {None}
         is_ambiguous = len(servers) > 1 and len({endpoint.member for endpoint in found}) > 1
@@ -68,7 +68,7 @@ class Local:
         return [e for e in self.endpoints if (e.noun, e.member) == (node.noun, node.member)]
 
     def client_ports(self, node: Endpoint, like: int) -> list[Endpoint]:
-        """Returns the ports of a node, with the likeliest match for its peer's port `like` first."""
+        """Returns the node's ports, sorted so that the likeliest port for clients is first. `like` is a peer's."""
 
         def unlikeness(port: Endpoint) -> tuple[bool, bool, int]:
             is_other = is_auxiliary(port.own_port, port.port_name, software=port.software)
@@ -105,7 +105,7 @@ class Local:
 
 
 def serves(endpoint: Endpoint, kind: str) -> bool:
-    """Whether it is the server itself, and not a tunnel, pooler or balancer in front of it."""
+    """Returns whether the endpoint is the server itself, and not a tunnel, pooler or balancer in front of it."""
     facts = kinds.facts_of(kind)
     if endpoint.balances or endpoint.program in facts.poolers:
         return False
@@ -118,7 +118,7 @@ def serves(endpoint: Endpoint, kind: str) -> bool:
 
 
 def is_cluster_software(endpoint: Endpoint) -> bool:
-    """Whether its program or image is one that can list its members."""
+    """Returns whether the endpoint's program or image is one that can list its cluster's members."""
     return any(name in endpoint.software for name in kinds.facts_of(endpoint.kind or "http").membership)
 
 

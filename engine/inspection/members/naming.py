@@ -11,7 +11,7 @@ from engine.inspection.members.walk import Walk
 
 
 async def name_all(walk: Walk) -> None:
-    """Names the nodes and services of a walk. Servers that all run on this host keep the names of their programs."""
+    """Names the nodes and services of a found cluster. If all run on this host, they keep their programs' names."""
     for is_helper in (False, True):
         nodes = [node for node in walk.nodes if node.told.is_helper == is_helper]
         if all(node.endpoint.driver for node in nodes):

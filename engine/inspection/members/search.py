@@ -34,7 +34,7 @@ UNVERIFIED_MEMBERS = (
 
 
 def services_at(given: Sequence[Endpoint], source: str, local: Local | None = None) -> Discovery:
-    """The service of these nodes with all its members, and the service that elects its leader."""
+    """Discovers the whole cluster that the given endpoints belong to, and the service that elects its leader."""
     walks = run_in_thread(_search(given, local or Local.read()))
     if not walks[0].nodes:
         return Discovery((), {given[0].address: "Skipped: this is an SSH port or a forbidden address."})
@@ -81,7 +81,7 @@ async def _walk(given: Sequence[Endpoint], local: Local) -> Walk:
 
 
 async def _ask_given_node(given: Endpoint, walk: Walk) -> Found | None:
-    """The node at a given address, also if it does not answer. A peer port stands for the port of its clients."""
+    """Returns the node at a user's address, even without an answer. For a peer port it finds the clients' port."""
     ips: frozenset[str] = frozenset()
     with suppress(OSError):
         ips = await ips_of(given.address)
@@ -147,7 +147,7 @@ def _coordinators(walk: Walk) -> Iterator[Endpoint]:
 
 
 def _ports(walk: Walk, number: int) -> Iterator[Port]:
-    """The ports of all nodes, with one group for each service."""
+    """Yields the ports of all found nodes, with one group for the servers and one for their helpers."""
     for is_helper in (False, True):
         nodes = [node for node in walk.nodes if node.told.is_helper == is_helper]
         group = f"{number} {is_helper}"

@@ -107,7 +107,7 @@ class Walk:
         return None
 
     def unreached(self, *, of_helpers: bool) -> dict[str, str]:
-        """The reason for each named member that was not found at any address."""
+        """Returns the members that nodes have named but that were not reached, each with the reason."""
         found = {address for node in self.nodes for address in node.told.own_addresses}
         for teller, node in product(self.nodes, repeat=2):
             found |= helpers.announced_names(teller.endpoint, teller.told, node.endpoint, node.spoken)

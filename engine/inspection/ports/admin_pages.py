@@ -63,7 +63,7 @@ async def auxiliary(address: str, connection: Connection) -> Auxiliary:
 
 
 async def kind_shown(address: str, connection: Connection) -> str:
-    """The kind whose front page the port shows, also behind a login; "" for any other web server."""
+    """Returns the kind of service whose front page the port shows, even behind a login, or ""."""
     signs = {name: kind.front_page for name, kind in kinds.every() if kind.front_page}
     if not signs:
         return ""
@@ -84,7 +84,7 @@ async def find_statistics_url(address: str) -> str:
 
 
 async def _fetch_page(address: str, connection: Connection, path: str) -> Response:
-    """The start of a page; its status is 0 where there is no answer."""
+    """Fetches the start of a page. The status is 0 if there is no answer."""
     client = Http(*split_address(address), connections=1, tls=connection.context())
     try:
         async with asyncio.timeout(TIMEOUT):

@@ -71,7 +71,7 @@ class Spoken:
 
     @property
     def rank(self) -> int:
-        """Of several ports of one node, clients use the one with the highest rank."""
+        """Returns how likely this is the node's port for clients, from 0 to 3 for one that passed its check."""
         if self.well:
             return 3
         if self.missing:
@@ -95,9 +95,9 @@ def run_in_thread(work: Coroutine[Any, Any, T]) -> T:
 
 
 async def recognize(endpoints: Sequence[Endpoint]) -> list[tuple[Endpoint, Spoken]]:
-    """Asks all ports side by side. Those that chaosboard may not reach, and those for logins, are left out.
+    """Finds out what each port speaks, all at once. Forbidden addresses and SSH ports are left out.
 
-    Of a port that keeps silent, what its program tells must do. A busy machine gets more time, as long as it answers.
+    A silent port is judged by its program. A busy machine gets more time, as long as answers come.
     """
     began = time.monotonic()
     answers = await _ask_all(endpoints)
@@ -180,7 +180,7 @@ async def _recognize(endpoint: Endpoint, *, alone: bool) -> AsyncIterator[Spoken
 
 
 def _has_rival(kind: str) -> bool:
-    """Whether another kind has its port. Its program and image may then be those of the other, as of a fork."""
+    """Returns whether another kind has the same usual port. A fork may then share the program and image too."""
     ports = set(kinds.facts_of(kind).ports)
     return any(name != kind and ports.intersection(other.ports) for name, other in kinds.every())
 
@@ -262,7 +262,7 @@ async def _ask_primary_address(address: str, spoken: Spoken) -> str:
 
 
 async def _first_reply(address: str, message: bytes, timeout: float) -> bytes | None:
-    """What a server says first, to `message` if there is one; None where no connection can be opened."""
+    """Connects, sends `message`, and returns the server's first bytes: b"" if it is silent, None without a connection."""
     try:
         reader, writer = await open_connection(*split_address(address))
     except OSError:

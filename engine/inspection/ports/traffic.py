@@ -74,7 +74,7 @@ def _words(name: str) -> list[str]:
 
 
 def port_names(words: Iterable[str], environment: Mapping[str, str]) -> dict[int, str]:
-    """The settings that give auxiliary ports, by the port: `--management.server.port=8081`, `METRICS_PORT=9000`.
+    """Returns the name of each setting that gives an auxiliary port, such as `METRICS_PORT`, by that port.
 
     A port that another setting gives too carries both.
     """

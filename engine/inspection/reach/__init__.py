@@ -75,7 +75,7 @@ def misses(route: Route, send: Callable[[], bool]) -> bool:
 
 
 def _traffic_of(route: Route) -> Traffic | None:
-    """Returns None if the sockets of a caller can't be seen from this host."""
+    """Returns a counter of the callers' traffic to the service, or None if their sockets can't be seen from this host."""
     families = [family_of(caller) for caller in route.callers]
     with suppress(OSError, EngineError):
         if families and all(families):
@@ -144,9 +144,7 @@ class _Search:
         return reach >= (Reach.CALLS if self._traffic else Reach.UNKNOWN)
 
     async def _measure(self, send: Callable[[], Awaitable[bool]]) -> Reach:
-        """Returns whether each of a few requests causes traffic to the service. Pauses of the same length show whether
-        others cause it.
-        """
+        """Repeats a request to see whether it causes traffic to the service. Equal pauses show if other clients cause it."""
         if self._traffic is None:
             return Reach.CALLS if self._route.entry.name == self._route.service.name else Reach.UNKNOWN
         busy_pauses = 0

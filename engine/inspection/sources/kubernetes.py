@@ -122,7 +122,7 @@ def _references(running: list[answers.Object]) -> set[tuple[Reference, str]]:
 
 
 def _way_inside(own: list[answers.Object], agents: Collection[str]) -> Json:
-    """The field of the selector by which faults get into the pods."""
+    """Returns the selector's field that says how faults get into the pods: by agents, or by chaosboard's image."""
     machines = {pod["spec"].get("nodeName") for pod in own} - {None}
     if machines and machines <= set(agents):
         return {"agents": True}

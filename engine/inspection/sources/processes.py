@@ -100,7 +100,7 @@ class Processes(Source):
 
 
 def of_server(pid: int, addresses: Sequence[str]) -> list[Endpoint]:
-    """The endpoints of one process at these addresses, or without a port. It was called, so PORTS does not apply."""
+    """Returns the endpoints of a process at these addresses, or its portless one. It was called, so PORTS doesn't apply."""
     server = replace(listening.of_process(pid), listens=list(addresses))
     if not server.words or server.program in UNOFFERED:
         return []
@@ -280,7 +280,7 @@ def _cwd_and_environment(pid: int) -> tuple[str, dict[str, str]]:
 
 
 def _unit_name(unit: Unit | None) -> str:
-    """`postgresql` for postgresql@15-main.service; "" for a unit that systemd-run has named."""
+    """Returns a unit's plain name, such as `postgresql` for postgresql@15-main.service, or "" for one of systemd-run."""
     name = unit[1].removesuffix(".service").partition("@")[0] if unit else ""
     return "" if re.match(r"run-[upr][\da-f]+", name) else plain_name(name)
 
@@ -311,7 +311,7 @@ def _units(pids: Iterable[int]) -> dict[int, Unit]:
 
 
 def _configured_backends(server: Server) -> set[str]:
-    """The addresses in the configuration of a balancer: its connections to idle servers last only for moments."""
+    """Returns the backends in a balancer's configuration, since its connections to idle ones are too short to see."""
     if server.program not in BALANCERS:
         return set()
     named = _named_files(server)

@@ -76,7 +76,7 @@ class Cluster:
 
     @property
     def problem(self) -> str:
-        """What is missing and why; "" if all was read."""
+        """Returns what could not be read and which rights are missing, or "" if all was read."""
         by_loss: dict[tuple[str, str], list[str]] = {}
         for (verb, resource), namespaces in self._denied.items():
             loss = LOSSES.get(resource, "Services are missing")

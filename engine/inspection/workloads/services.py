@@ -90,7 +90,7 @@ class Names:
         return [s for s in candidates if s.is_in(namespace) and s.selector.items() <= labels.items()]
 
     def resolve(self, host: str, namespace: str) -> tuple[Service | None, str]:
-        """The Service that a pod of `namespace` reaches, and the host after all ExternalNames."""
+        """Returns the Service that a pod of `namespace` reaches at `host`, and the host behind all ExternalNames."""
         for _ in range(MAX_ALIASES):
             service = self._at.get(host) or self._by_name(host, namespace)
             if not (service and service.external_name):

@@ -19,9 +19,7 @@ LOOPBACK = ("127.0.", "[::1]")
 
 
 def behind(node: Node) -> Discovery:
-    """Returns the workload that serves the node's address, last after all that it calls, or nothing. No other service is
-    contacted.
-    """
+    """Discovers the Kubernetes workload that serves the node's address, and all that it calls. The workload comes last."""
     addresses, source = aliases(node) if client.is_configured() else set(), Kubernetes()
     if not addresses or any(address.startswith(LOOPBACK) for address in addresses):
         return Discovery((), {})

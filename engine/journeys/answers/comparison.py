@@ -85,7 +85,7 @@ def _replaces_page(answer: Content, usual: Content) -> bool:
 
 
 def _is_cut(answer: Content, usual: Content) -> bool:
-    """Returns whether the answer leaves open what the usual one closes. It reads bytes: parsers repair HTML."""
+    """Returns whether the answer is cut off, unlike the usual one. It reads bytes, as parsers repair HTML."""
     body, whole = answer.body, usual.body
     if whole.startswith((b"{", b"[")) and whole.endswith((b"}", b"]")):
         if answer.data is not None or not body.startswith((b"{", b"[")):

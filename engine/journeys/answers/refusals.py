@@ -29,7 +29,7 @@ def message_for_status(answer: Response, secrets: Collection[str]) -> str:
 
 
 def add_message(why: str, answer: Response, secrets: Collection[str], *, of_login: bool) -> Reason:
-    """Adds the message of an answer with a good status to `why`. A login's need not be marked as an error."""
+    """Returns `why` plus the error message in an answer with a good status. For a login, any alert counts."""
     said = _message_in_page(answer, of_login=of_login) or _message_in_data(answer, of_login=of_login)
     words = excerpt(said, {}, secrets)
     return with_same_cause(

@@ -51,7 +51,7 @@ class Shapes:
         return lost & LOSSES["list"] if "stale" in notices else lost
 
     def entries(self, answer: Response) -> int | None:
-        """Counts the lines of a text, or the elements of JSON's outer lists. None for a write, page or notice."""
+        """Counts the answer's lines or JSON list elements. None for a write, HTML or a stale or partial answer."""
         now = read(answer)
         if self._changes_data or now.tags or now.notices - self._first.notices:
             return None

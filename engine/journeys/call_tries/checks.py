@@ -22,7 +22,7 @@ class Problem(NamedTuple):
 
 
 def is_in_doubt(call: Call, fault: str) -> bool:
-    """Returns whether a sender must lose or repeat its mail: it got no answer, and SMTP has no idempotency key."""
+    """Returns whether the sender of a mail can't know if it arrived, and so must lose or repeat it."""
     return call["protocol"] == "smtp" and call["writes"] and fault != SERVER_ERROR
 
 

@@ -113,5 +113,7 @@ class CallLog:
 
 
 def entry_of(journey: str, call: str, number: int, fault: str) -> str:
-    """Names one cell of the table in any run: `order: INSERT INTO orders #2: response-lost`."""
+    """Returns a name for a call and its fault that is the same in every run: `order: INSERT INTO orders #2:
+    response-lost`.
+    """
     return f"{journey or BACKGROUND}: {call}{f' #{number}' if number > 1 else ''}: {fault}"

@@ -27,7 +27,7 @@ def parts(fields: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
 
 
 def seal_parts(fields: Mapping[str, Any], known: Collection[str]) -> dict[str, Any]:
-    """Seals secret fields, but leaves Base64 whole."""
+    """Returns a multipart body with its secret fields encrypted. Base64 file contents stay unchanged."""
     result: dict[str, Any] = templates.sealed_fields(fields, known)
     for (_, given), (_, part) in zip(parts(fields), parts(result), strict=True):
         if isinstance(given, dict) and "base64" in given:

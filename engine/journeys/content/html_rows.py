@@ -109,7 +109,7 @@ def _classes(node: LexborNode) -> set[str]:
 
 
 def _count_alike(rows: list[set[str]]) -> int:
-    """Returns how many of the rows are of one kind. A message beside the rows has other classes."""
+    """Returns the most rows that share a CSS class. That leaves out a message beside the rows."""
     return max(Counter(name for classes in rows for name in classes or {""}).values())
 
 

@@ -37,7 +37,7 @@ def next_in_header(answer: Response) -> str:
 
 
 def next_in_body(answer: Response) -> str:
-    """Returns the path and query in a field such as `next`. Behind a proxy, its host is often wrong."""
+    """Returns the path and query in a field such as `next`, without the host, which proxies make wrong."""
     for name, value in _fields(answer):
         url = value.get("href") if isinstance(value, dict) else value
         if _NEXT.fullmatch(name) and isinstance(url, str) and re.match(r"https?://|/[^?]*\?|\?", url):

@@ -82,7 +82,7 @@ class Ids:
         return inside
 
     def within(self, entries: Iterable[Any]) -> list[str]:
-        """Returns the id in each entry. A short one must be the whole entry: 7 may also be a price. Raises Failure."""
+        """Returns the ids in the entries. Raises Failure if ids are short and an entry has other values too."""
         inside, are_distinct, found = self.finder(), self.are_distinct(), []
         for entry in entries:
             parts = list(scalars(entry))

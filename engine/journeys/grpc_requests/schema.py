@@ -112,7 +112,7 @@ class Schema:
         return self._built[name]
 
     def _files_for(self, root: Definition) -> dict[str, FileDescriptorProto]:
-        """Returns files with only what `root` needs, and with the imports that this takes."""
+        """Returns descriptor files that hold only the definitions that `root` needs, with their imports."""
         files: dict[str, FileDescriptorProto] = {}
         waiting, seen = [root], {root}
         for definition in waiting:

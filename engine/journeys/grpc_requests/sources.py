@@ -61,7 +61,7 @@ class Reflection:
             raise BadDescriptors(f"the server has no reflection ({reply.summary})")
 
     async def complete(self, send: Send, attempt: Callable[[], T]) -> T:
-        """Repeats `attempt` while it lacks a type that the server may know."""
+        """Calls `attempt` until it succeeds, and each time asks the server for the type that it lacks."""
         while True:
             try:
                 return attempt()

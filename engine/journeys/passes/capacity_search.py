@@ -19,7 +19,7 @@ def needed_for(rate: float) -> float:
 
 
 def shortfall(capacity: float, rate: float) -> str:
-    """Says in words that the capacity is too low. It names the reserve, as it may still exceed the rate."""
+    """Returns a message that the capacity is too low to keep this rate and also catch up after a fault."""
     return (
         f"The application completes the journey at most {capacity:.3g} times per second. "
         f"To catch up after a fault at a rate of {rate:g}/s, it must be able to complete {needed_for(rate):.3g}/s."

@@ -38,7 +38,7 @@ _JWT_CLAIMS = re.compile(r"eyJ[\w-]+\.([\w-]+)\.")
 
 
 def is_refused(journey: Journey, request: int, error: str) -> bool:
-    """Returns whether a pass failed because the application, without an error of its own, let no user in."""
+    """Returns whether a pass failed because its login was refused, rather than by a server error."""
     has_asked = request < len(journey.setup) and any(r.changes_data for r in journey.setup[: request + 1])
     return has_asked and cause_of(error) in REFUSALS
 
@@ -97,9 +97,9 @@ class KeptLogins:
         self._proved.add(user)
 
     def drops(self, user: User, failed: Pass, *, is_last_try: bool) -> bool:
-        """Logs the user out, and returns True, if its kept login may be why its first pass has failed.
+        """Logs the user out, and returns True, if a saved login may be why its first pass failed.
 
-        For an error of the server, that is the last resort. The checks of a broken application would log in each time.
+        After a server error it does so only on the last try, or each check of a broken application would log in.
         """
         login = self._restored_login(user) if user.logged_in else None
         if login and (cause_of(failed.error) in REFUSALS or (is_last_try and login["is_proved"])):

@@ -16,7 +16,7 @@ KEPT = 1000  # the latest secrets of logins, and as many of steps
 
 
 def report(pipe: int, secret: str, *, of_login: bool) -> None:
-    """Writes a secret into the pipe without waiting. If it doesn't fit, only its shape can mask it later."""
+    """Writes a secret into the pipe without waiting. If it doesn't fit, it is dropped."""
     line = json.dumps([secret, of_login]).encode() + b"\n"
     if len(line) <= select.PIPE_BUF:
         with contextlib.suppress(OSError):
@@ -33,7 +33,7 @@ class ObtainedSecrets:
         self._lock = threading.RLock()
 
     def open(self) -> int:
-        """Returns the end for `report`, which the caller closes."""
+        """Opens the pipe, and returns its writing end for `report`. The caller closes that end."""
         self._pipe, writing = os.pipe()
         for end in (self._pipe, writing):
             os.set_blocking(end, False)

@@ -7,5 +7,5 @@ MARGIN = 3  # times as long as it took
 
 
 def timeout_for(took: float) -> int:
-    """Returns the seconds that a request needs on a busier machine."""
+    """Returns a timeout in seconds for a request that `took` so long, with room for a busier machine."""
     return math.ceil(MARGIN * took)

@@ -46,7 +46,7 @@ class Trail:
         return b"traceparent: 00-%b-%016x-01\r\n" % (self.trace_id.encode(), random.getrandbits(64))
 
     def end_at(self, login: "Trail") -> None:
-        """Takes the request of a login that failed, which several passes may have waited for."""
+        """Makes a failed login's request and answer this pass's last. Several passes may share one login."""
         self.origin, self.request, self.answer = login.origin, login.request, login.answer
         self.secrets = login.secrets
 
@@ -57,7 +57,7 @@ class Trail:
         return found[1].decode().lower() if found else ""
 
     def text(self, line: str, error: str, secrets: Iterable[str]) -> str:
-        """Returns the request and its answer, masked and shortened. `line` stands for one that was never sent."""
+        """Returns the request and its answer, masked and shortened. `line` is shown if nothing was sent."""
         mask = Masker({*secrets, *self.secrets, *header_secrets(self.request, self.answer)})
         sent = self.request.partition(b" HTTP/1.1\r\n")[0].decode(errors="replace")
         lines, body = [masked_url(mask(sent or line))], ""

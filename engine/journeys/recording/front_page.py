@@ -38,10 +38,9 @@ class FrontPage(NamedTuple):
 def find(service: Target, *, may_look_around: bool, trusts_path: bool = False) -> FrontPage:
     """Finds the page by which to check the service, following its redirects. Raises Unreachable.
 
-    With `may_look_around`, checks ask a usual health page if there is one.
-
-    With `trusts_path`, a given page that works is the only one asked, unless it is the start page.
-    Actuator's health page replaces the start page, and any page that fails. Raises Unreachable.
+    With `may_look_around`, checks ask a usual health page if there is one. With `trusts_path`, a given page that works is
+    the only one asked, unless it is the start page. Actuator's health page replaces the start page, and any page that
+    fails.
     """
     notes: tuple[str, ...] = ()
     if service.connection.tls and is_local(service.nodes[0].host) and _has_unknown_certificate(service):
@@ -89,7 +88,7 @@ def _usual_health_page(service: Target, given: str) -> list[Json]:
 
 
 def _path_for_checks(service: Target, given: str, path: str, answer: trial.Exchange) -> str:
-    """Returns the path to check. Assessments take any for a health page, except `/` and one that names a login."""
+    """Returns the path for health checks. It avoids a login page that an assessment would take for a health page."""
     if health_pages.is_login_page(path, answer) and ("?" in path or not names_login(path)):
         if given == "/" or 200 <= (_get(service, "/").status or 0) < 400:
             return "/"
@@ -100,7 +99,7 @@ def _path_for_checks(service: Target, given: str, path: str, answer: trial.Excha
 
 
 def _with_timeout(service: Target) -> Target:
-    """Gives the checks of a slow page more time. Only its first request may have started the application."""
+    """Gives a slow page's checks more time. It measures anew, as the first request may be a cold start."""
     connection = service.connection
     if connection.timeout or connection.port:
         return service

@@ -76,7 +76,7 @@ def find(get: Get, given: str) -> str:
 
 
 def find_of_management(get: Get) -> str:
-    """Returns the health path at another port, which may be another application's, so only MicroProfile counts."""
+    """Returns a MicroProfile health path at a management port, or "". Other pages may be another app's."""
     for path in OF_MANAGEMENT:
         if (answer := get(path)).status is None:  # it speaks no HTTP
             break

@@ -16,7 +16,9 @@ def without_calls(recorded: Behind) -> list[Target]:
 
 
 def add(behind: Behind, recorded: Behind) -> dict[str, list[str]]:
-    """Adds the missing calls to `behind`. Returns them by their callers, without those behind another missing call."""
+    """Adds to `behind` the dependencies that only the recording showed. Returns them for the callers that the replay
+    reached.
+    """
     reached = [behind.services[0].name]
     replayed, before = _calls(behind), _calls(recorded)
     for name in reached:

@@ -77,7 +77,7 @@ async def prove(
 
 
 def with_notes(proof: Proof, of_proposal: Iterable[Problem]) -> Proof:
-    """Adds the notes that the proof has not settled."""
+    """Returns the proof with the proposal's notes, except the to-dos that a successful replay settled."""
     notes = [note for note in of_proposal if not (proof.ok and cause_of(note.message) is Cause.UNPROVED)]
     return replace(proof, notes=(*notes, *proof.notes))
 
@@ -166,7 +166,7 @@ class _Replay:
             played = await self._passes.one(self.document)
 
     def _reject(self, played: Played) -> None:
-        """Adds the conditions that make runs fail on this hidden refusal, too."""
+        """Makes this failed pass the deciding one, and adds conditions that catch a refusal with a good status."""
         script, seen = Script(self.document), played.seen
         if seen.failed is not None and seen.refusal and seen.cause is Cause.HIDDEN_ERROR:
             script.drafts[seen.failed].good |= likeness.refusal(
@@ -289,7 +289,7 @@ class _Replay:
         return [first, second] if (second := await self._passes.one(document)).trial.ok else []
 
     async def renew_keys(self) -> None:
-        """Where two passes got the same id, tries whether a key in the request made the second a repeat."""
+        """Makes a fixed key in a request unique if the service took the second pass for a repeat of the first."""
         for choice in islice(unique.keys(Script(self.document)), MAX_CARRIERS):
             if arriving.has_one_id(self._good, choice.position):
                 notes = choice.apply(script := Script(self.document))
@@ -306,7 +306,7 @@ class _Replay:
                     )
 
     async def lighten(self) -> None:
-        """Leaves out the way to the form, where a pass is too slow for a run with it."""
+        """Drops the pages read before the first write if a pass is slow and works without them."""
         script = Script(self.document)
         way = list(takewhile(lambda draft: not draft.writes, script.steps))
         spare = [draft for draft in way[:-1] if not draft.keep] if len(way) < len(script.steps) else []
@@ -326,7 +326,7 @@ class _Replay:
             )
 
     async def _search(self) -> arriving.Arrivals:
-        """Looks whether a full list still grows. Where no place shows the mark, tries it in other fields."""
+        """Searches where the passes' data arrived. If no place shows the mark, tries it in other fields."""
         arrivals = await arriving.search(self.document, self._passes, self._good)
         if any(cause_of(note.message) is Cause.CUT_OFF for note in arrivals.notes) and (
             good := await self._two_good(self.document)
@@ -346,7 +346,7 @@ class _Replay:
         return arrivals
 
     async def _renew_own_ids(self) -> None:
-        """Makes IDs unique whose names say that they identify the request, where no data shows dropped repeats."""
+        """Makes IDs such as `event_id` unique, since no data check would show that repeats are dropped."""
         for choice in islice(unique.keys(Script(self.document)), MAX_KEYS):
             script, (value,) = Script(self.document), choice.values
             draft = script.drafts[choice.position]
@@ -370,7 +370,7 @@ class _Replay:
         return "No data check was added. A data check needs a database with its login, or a request that lists the results."
 
     async def find_effects(self) -> str:
-        """Adds the places that show the passes, and checks all effects by one more. Returns the error of that."""
+        """Adds a data check for each place that shows the passes, and tests them all. Returns the error, or ""."""
         document, found, notes = await self._search()
         own, self.found = arriving.merge_effects(
             document.pop("effects", []), found, are_guesses=self._is_proposed

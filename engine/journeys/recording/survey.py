@@ -120,7 +120,7 @@ def read(
 
 
 def line_of(call: Call) -> str:
-    """Returns the request as a person sees it before it is sent."""
+    """Returns the request's method and URL without secrets."""
     return f"{call.method} {call.masked(call.url)}"
 
 
@@ -131,10 +131,11 @@ def play(
     learning: AbstractContextManager[Behind],
     tell: Callable[[str], object],
 ) -> tuple[Played, Behind]:
-    """Proves `paste`, which changes data. Without one, it only GETs the front page.
+    """Replays the recording `paste`, which changes data, or else GETs the front page. Returns the journey and the
+    services called.
 
-    `learning` watches the calls meanwhile, and is filled when it ends: before effects are searched in its stores.
-    `tell` gets the progress. Raises EngineError, but not for a journey that fails.
+    `learning` watches the calls until the search for data begins. `tell` gets the progress. Raises EngineError, but not
+    for a journey that fails.
     """
     with ExitStack() as watched:
         behind = watched.enter_context(learning)

@@ -26,9 +26,9 @@ def causes(run: Recording) -> list[Cause]:
 
 
 def _first_failure(run: Recording, name: str) -> tuple[int, int] | None:
-    """Returns when the check was due that failed first under the fault with the longest outage, and when it failed.
+    """Returns the due time and the end of the first failed check, in monotonic ns, or None without an outage.
 
-    That is the check which ends the time to detect. Without such a fault, it is the first one of that outage.
+    It counts from the fault with the longest outage, as the time to detect does, or else from that outage's start.
     """
 
     def length(outage: Outage) -> int:

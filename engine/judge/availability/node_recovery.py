@@ -28,7 +28,7 @@ def is_well(good: NDArray[np.bool_]) -> bool:
 
 
 def had_worked(good: NDArray[np.bool_]) -> bool:
-    """Returns whether a node worked before the faults, and so must after them. One late failure is no excuse."""
+    """Returns whether a node worked before the faults. A single failure just before them is ignored."""
     return is_well(good[-LAST:]) or (bool(good[-LAST_FAILED:].any()) and float(good.mean()) >= MIN_GOOD)
 
 
@@ -57,12 +57,12 @@ def lanes(experiment: Experiment, services: Sequence[Target]) -> list[Lane]:
 
 
 def working_lanes(candidates: Iterable[Lane], checks: Samples) -> list[Lane]:
-    """Returns the lanes whose node answered these checks well."""
+    """Returns the pairs of probe and node whose last check, and nearly all of these checks, succeeded."""
     return [lane for lane in candidates if is_well(node_readings(checks, lane.node, lane.probe).good)]
 
 
 def expected_to_work(candidates: Iterable[Lane], before: Samples) -> list[Lane]:
-    """Returns the lanes whose node must work after the faults, by the checks `before` them."""
+    """Returns the pairs of probe and node that worked `before` the faults, and so must work after them."""
     return [lane for lane in candidates if had_worked(node_readings(before, lane.node, lane.probe).good)]
 
 
@@ -91,9 +91,9 @@ def node_recovery(
 ) -> Judgement:
     """Judges whether each node that had a fault answers as well as before, whatever the others can do.
 
-    `nodes` are the readings of single nodes by name; `since` (monotonic ns) is when the last seconds of the run
-    begin, in which they must be well, and `began` when the first fault was injected. A node that did not answer
-    before its fault need not do so after it. `recovered` means what it does in `others_work`.
+    `nodes` has each node's readings. They must be good from `since`, and `began` is the first injection, both in
+    monotonic ns. A node that failed before its fault is skipped. If the run saw it `recovered`, one good check among the
+    last few is enough.
     """
     hit = list(dict.fromkeys(node for fault in faults for node in fault.nodes if node in nodes))
     # A check that was under way at the injection may have failed because of it.

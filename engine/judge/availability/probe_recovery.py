@@ -33,7 +33,7 @@ MIN_SLOW = 4.9  # seconds: in a fault of less than 5 s, a circuit breaker may ha
 
 
 def recoveries(run: Recording) -> dict[str, list[Recovery]]:
-    """Returns how each probe and journey saw its service take each fault, by its name."""
+    """Returns the recovery from each fault, by the name of the probe or journey that measured it."""
     of_probes = {state.name: _measure_instrument(run, state) for state in run.experiment.steady_state}
     return of_probes | {
         state.name: _measure_instrument(run, state, _unsettled_until(run, state, of_probes))
@@ -49,7 +49,7 @@ def _measure_instrument(run: Recording, state: Instrument, unsettled: Sequence[i
 
 
 def _unsettled_until(run: Recording, journey: JourneyState, of_probes: Recoveries) -> list[int]:
-    """Returns for each fault until when the journey's service had not got over it, by the checks of that service.
+    """Returns, for each fault, until when the probes of the journey's service still failed, in monotonic ns.
 
     Checks that were steady for a moment don't count if the run then waited in vain for all to be steady together.
     """
@@ -112,7 +112,7 @@ def of_nodes(run: Recording, faults: Sequence[result.Fault]) -> Iterator[result.
 
 
 def slowest(every: Iterable[result.Recovery]) -> result.Recovery:
-    """Returns the one with the longest recovery time; the lowest availability wins a tie."""
+    """Returns the recovery that took longest. In a tie, the one with the lowest availability wins."""
 
     def severity(own: result.Recovery) -> tuple[float, float]:
         took = own.time_to_recover_from_injected
@@ -245,7 +245,7 @@ def brought_down(run: Recording) -> list[Judgement]:
 
 
 def _must_answer(run: Recording, state: Instrument) -> bool:
-    """Returns whether it checks a watched service that has no limit on availability, nor its own on recovery."""
+    """Returns whether this probe or journey checks a watched service without its own availability or recovery limit."""
     service = state.service
     own, expect = (
         run.experiment.own_limits(service, (run.target, *run.watched)),

@@ -227,7 +227,7 @@ def measure_recovery(
 
 
 def _last_relapse(readings: Readings, since: int, until: int) -> int | None:
-    """Returns when the last bad reading of the last outage in this time was scheduled. Single failures are none."""
+    """Returns when the last bad check was due of the outages that began in this period, ignoring brief ones."""
     edges = np.diff(np.concatenate(([0], ~readings.good, [0])))
     first, after = np.flatnonzero(edges == 1), np.flatnonzero(edges == -1)
     relapses = _between(readings.scheduled[first], since, until) & (after - first >= MIN_RELAPSE)
@@ -245,7 +245,7 @@ def _slow(readings: Readings, tolerance: Tolerance) -> Flags:
 def after_last_rollback(
     recovery: Recovery, window: tuple[int, int | None], windows: Sequence[tuple[int, int | None]]
 ) -> Recovery:
-    """Counts `from_healed` from the last rollback before the service was steady: until then it still had a fault.
+    """Returns the recovery with `from_healed` counted from the last rollback of any fault before steady state.
 
     `window` (injected, rolled back) is that of this recovery, `windows` are those of all faults of the run.
     """

@@ -61,7 +61,7 @@ def without_unplaced_kept(ops: Samples) -> Samples:
 
 
 def direct_writes_beside(ops: Samples, former: Sequence[int], injected: int) -> Integers:
-    """Returns when nodes other than the `former` leaders acknowledged writes of the observer that writes directly.
+    """Returns when a node other than the `former` leaders acknowledged a direct write, in monotonic ns.
 
     Each proves a failover, also if no test client follows it, or no node names the new leader yet.
     """
@@ -99,7 +99,7 @@ class Usual(NamedTuple):
         return max(MIN_PAUSE, MIN_MISSED * self.spacing)
 
     def latest(self, flow: Flow, since: int, end: int, stable: int) -> Flow:
-        """Returns the operations that show how the flow is at `end`, but none that ended before `since`."""
+        """Returns the last operations before `end`, enough to judge by, but none that ended before `since`."""
         return flow.between(max(since, end - max(stable, ENOUGH * self.spacing)), end)
 
     def is_matched_by(self, flow: Flow) -> bool:
@@ -118,7 +118,7 @@ def usual_flows(found: dict[str, Flow], start: int, end: int, rate: float) -> di
 
 
 def longest_pause(flow: Flow, since: int) -> tuple[int, int]:
-    """Returns the start and end of the longest time after `since` without a success, of those that ended."""
+    """Returns the start and end of the longest finished period after `since` without a success."""
     times = np.concatenate(([since], flow.ended[flow.good & (flow.ended > since)]))
     if len(times) < 2:
         return since, since

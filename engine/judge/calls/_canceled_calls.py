@@ -59,7 +59,7 @@ def find_canceled_calls(calls: Calls, end: int, attempts: list[int], sent: Reque
 
 
 def _hang_ups(sent: Requests, start: int, end: int) -> NDArray[np.int64]:
-    """Returns rows of when a request began and when its connection may have been closed, by the first column."""
+    """Returns (start, possible close) for each request on which chaosboard hung up, sorted by start."""
     checks, passes = (
         own[(own["scheduled"] >= start) & (own["scheduled"] < end)]
         for own in (sent.checks, sent.passes[:0] if sent.is_patient else sent.passes)
@@ -75,8 +75,6 @@ def _closings(series: Samples) -> Iterator[NDArray[np.int64]]:
 
     The HTTP client closes it when it sends another request. At a silent server, that may be the second one after it: see
     `engine.wire.silence`.
-
-    At a silent server, that may be the second one after it: see `engine.wire.silence`.
     """
     starts = np.sort(series["scheduled"][series["status"] != Status.OVERLOAD])
     late = series[series["status"] == Status.TIMEOUT]
@@ -91,7 +89,7 @@ def _closings(series: Samples) -> Iterator[NDArray[np.int64]]:
 
 
 def _longest_delay(sent: Requests, start: int, end: int) -> int:
-    """Returns by how much a pass has outlasted the usual one, of the journeys that never hung up."""
+    """Returns the most ns by which a pass took longer than usual, in the journeys that never hung up."""
     passes, longest = sent.passes, 0
     for journey in np.unique(passes["probe"]):
         own = passes[passes["probe"] == journey]

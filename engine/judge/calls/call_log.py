@@ -70,7 +70,7 @@ class Metered:
         return self._on_our_clock([*self.ended, unpack(self.waiting)])
 
     def unsettled(self) -> Calls:
-        """Returns the calls that still wait, or were given up so lately that their process may yet exit."""
+        """Returns the calls that still wait, or were given up so recently that their outcome may yet change."""
         return self._on_our_clock([unpack(self.waiting)])
 
     def settled(self) -> Calls:
@@ -100,7 +100,7 @@ class Metered:
         return any(since + self.offset < end and until + self.offset > start for since, until in self.gaps)
 
     def forget(self, before: int) -> None:
-        """Drops what ended before that time on our clock."""
+        """Drops the calls and readings from before `before`, in this host's monotonic ns."""
         self.ended = [calls for calls in self.ended if calls["ended"].max() + self.offset >= before]
         self.connecting = [(at, calls) for at, calls in self.connecting if at + self.offset >= before]
         self.opened = [(at, count) for at, count in self.opened if at + self.offset >= before]

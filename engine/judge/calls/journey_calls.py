@@ -32,7 +32,7 @@ def calls_per_lone_pass(calls: Calls, passes: Samples, start: int, end: int) -> 
 
 
 def between_ends(calls: Calls, passes: Samples, start: int, end: int) -> float | None:
-    """Returns the number of calls from the end of one pass to that of the next, if most counts agree.
+    """Returns the usual number of calls between the ends of two passes, or None unless most counts agree.
 
     That is exact where passes queue, while the average counts passes that have not made their calls yet.
     """

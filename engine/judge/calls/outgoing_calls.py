@@ -60,7 +60,7 @@ def judge_outgoing_calls(run: Recording) -> tuple[list[CallsUnderFault], list[Ju
 
 
 def _with_held_calls(run: Recording, log: CallLog, measured: list[CallsUnderFault]) -> list[CallsUnderFault]:
-    """Adds to each hang of one call which journey has waited for it. None waits for a worker."""
+    """Adds, to each fault that hung a single call, the journey that waited for it, unless a worker called."""
     if not any(call_log.holds_one_call(step.fault) for step in run.experiment.faults):
         return measured
     workers = {service.name for service in (run.target, *run.watched) if service.kind == WORKER}
@@ -96,7 +96,7 @@ def _destination(run: Recording, fault: Fault) -> str:
 
 
 def _step(run: Recording, fault: Fault) -> Step | None:
-    """Returns the experiment's step for a fault, whose id has that number: see `engine.experiment.plan.active_periods`."""
+    """Returns the experiment's step that planned the fault, such as step 2 for the id `f2.1`, or None."""
     number = fault.id.removeprefix("f").partition(".")[0]
     steps = run.experiment.faults[int(number) :] if number.isdecimal() else ()
     return steps[0] if steps else None
@@ -200,7 +200,7 @@ def _with_waits(
 
 
 def _whole_attempts(connects: Calls) -> Calls:
-    """Leaves out attempts to connect that had only the last moment of a timeout, as pgjdbc's without TLS."""
+    """Drops attempts to connect that got only the last moment of a timeout, unless all are that short."""
     whole: Calls = connects[connects["ended"] - connects["began"] >= LAST_MOMENT]
     return whole if len(whole) else connects
 
@@ -226,7 +226,7 @@ def _due(passes: Samples, start: int, end: int) -> Samples:
 
 
 def _steady_load_start(passes: Samples, start: int, end: int) -> int:
-    """Returns the time from which earlier passes' retries make up for those that later ones have yet to make."""
+    """Returns when retries have reached a steady rate: one longest pass after `start`, at most halfway."""
     return start + min(int(_due(passes, start, end)["latency"].max(initial=0)), (end - start) // 2)
 
 

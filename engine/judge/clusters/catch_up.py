@@ -21,7 +21,7 @@ EXPECTED = "each node catches up with its leader"
 
 
 def measure(run: Recording, cluster: Cluster | None, views: Sequence[LeaderView]) -> tuple[CatchUp, ...]:
-    """Returns the nodes that followed or led before the faults, and were behind after the last one."""
+    """Returns when each node that fell behind its leader after the faults caught up, if it did."""
     if not run.faults_on():
         return ()
     lines, began = _lines(run), _end_of_baseline(run)

@@ -64,7 +64,7 @@ def _leaders(views: Sequence[LeaderView], at: float) -> set[str]:
 
 
 def few_changes(views: Sequence[LeaderView], allowed: int) -> Judgement:
-    """Judges how often most nodes agreed on another leader."""
+    """Judges whether the leader changed at most `allowed` times, as seen by most nodes."""
     expected = f"at most {allowed:,}"
     if not any(view.sees for view in views):
         return not_tested(LEADER_CHANGES, "no leader found", expected)

@@ -142,7 +142,7 @@ def split_brain(views: Iterable[LeaderView]) -> list[SplitBrain]:
 
 
 def _with_late_terms(views: Iterable[LeaderView]) -> list[LeaderView]:
-    """Gives a leader the term that it reported a moment later. etcd reports that of its last applied entry."""
+    """Returns the views with each leader's term taken from its next report, as etcd reports it late."""
     corrected = list(views)
     following: dict[str, LeaderView] = {}  # by node
     for place, view in reversed(list(enumerate(corrected))):

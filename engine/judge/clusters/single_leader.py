@@ -49,9 +49,9 @@ def why_demoted(faults: Sequence[Fault], kind: str) -> str:
 
 
 def _is_detail(run: Recording, split: SplitBrain, views: Sequence[LeaderView]) -> bool:
-    """Returns whether the second leader had only not learned of the failover yet, and took no write.
+    """Returns whether two leaders were harmless: the old one had not yet learned of the failover, and took no write.
 
-    Without a workload, the writes are unknown. Then only a short overlap after the node's return is a detail.
+    Without a workload, the writes are unknown. Then only a short overlap after the node's return is harmless.
     """
     if _is_usual_return(run, split):
         return True

@@ -34,7 +34,7 @@ def crashes(run: Recording, allowed: int) -> Judgement:
 
 
 def count_crashes(turns: list[Turn], faults: list[Fault]) -> int:
-    """Counts the ends among a node's turns, without those that its `faults` caused on purpose."""
+    """Counts how often a node ended, except where its `faults` meant it to. `turns` are its ends and starts."""
     were_running = [True, *(running for _, running in turns)]
     ends = [at for (at, _), was_running in zip(turns, were_running, strict=False) if was_running]
     ending = [fault for fault in faults if _may_end_node(fault)]

@@ -21,7 +21,6 @@ MIN_SLOWER = 20_000_000  # ns; a busy machine adds less than that to most checks
 
 
 def effects(run: Recording, faults: Sequence[Fault]) -> list[Judgement]:
-    """Judges for each fault whether it took effect."""
     return [_judge_effect(run, fault) for fault in faults]
 
 

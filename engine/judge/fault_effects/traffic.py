@@ -14,12 +14,10 @@ OPERATIONS = "operations"
 
 
 def traffic(fault: Fault, flows: Mapping[str, Readings], ns: Callable[[float], int]) -> Fault:
-    """Adds to a fault when each flow that it stopped resumed, and whether clients reached an isolated node.
+    """Returns the fault with when its stopped traffic resumed, and as untested if clients reached an isolated node.
 
-    It has none where its rollback was not verified.
-
-    `flows` are what was sent to each node, by its name, and the OPERATIONS. `ns` turns seconds of the run
-    into monotonic ns.
+    A fault without a verified rollback stays unchanged. `flows` has the requests to each node by its name, and the
+    OPERATIONS. `ns` turns seconds of the run into monotonic ns.
     """
     if fault.healed_at is None:
         return fault

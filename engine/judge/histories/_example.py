@@ -101,7 +101,7 @@ def _precedes(first: ShownOperation, second: ShownOperation) -> bool:
 
 
 def _action_clause(op: ShownOperation, finding: Finding | None = None) -> str:
-    """A clause whose subject is the client, as in `wrote 9 to key a on n1`."""
+    """Returns what a client did, as in `wrote 9 to key a on n1`."""
     node, given = on_node(op), op["value"]
     if op["type"] != "ok":
         request = f"enqueue {value(given)}" if op["f"] == "enqueue" else request_text(op)

@@ -66,7 +66,7 @@ def deciding_checkers(experiment: Experiment) -> dict[str, Checker]:
 
 
 def stale_reads(experiment: Experiment, history: History) -> list[int]:
-    """The rows of all reads that a checker of the workload knows to be stale."""
+    """Returns the rows of all reads that a checker of the workload knows to be stale."""
     assert experiment.workload
     _, workload = experiment.workload
     checkers = (_build_checker(name, workload, experiment.expect) for name in workload.checkers)
@@ -96,7 +96,7 @@ def _build_checker(name: str, workload: Workload, expect: Expect) -> Checker:
 
 
 def _counts_for_verdict(name: str, workload: Workload, expect: Expect, verdict: Verdict) -> bool:
-    """Whether a checker with this verdict takes part in the verdict of the run.
+    """Returns whether a checker with this verdict counts toward the verdict of the run.
 
     Replicas need not answer with the newest value, unless the experiment expects it. Of several checkers,
     only the first makes the run unknown.
@@ -112,7 +112,7 @@ def _counts_for_verdict(name: str, workload: Workload, expect: Expect, verdict: 
 
 
 def _must_be_serializable(workload: Workload) -> bool:
-    """Transactions must be serializable unless their client was configured with a weaker isolation."""
+    """Returns True unless the workload's client is configured with a weaker isolation level."""
     return bool(workload.client.get("isolation", "serializable") == "serializable")
 
 

@@ -18,7 +18,7 @@ MAX_OPERATIONS = 14  # in one picture
 
 @dataclass(frozen=True)
 class Counterexample:
-    """Operations as `shown` gives them, in the order of their calls; `culprits` are the indices that cannot be."""
+    """The operations that show a finding, in call order. `culprits` are the indices of impossible ones."""
 
     operations: list[ShownOperation]
     culprits: list[int]
@@ -66,7 +66,7 @@ def _no_related_operations(history: History, finding: Finding) -> tuple[list[Op]
 
 
 def _related_in_set(history: History, finding: Finding) -> tuple[list[Op], list[int]]:
-    """Returns the `add` of the element and the reads that have or lack it, and the culprits."""
+    """Returns the element's `add` and the reads that have or lack it, and the wrong reads' indices."""
     kind, element = finding["kind"], finding["element"]
     if len(update := _rows(history, finding, "write")):  # of a key beside the set
         read_rows = _rows(history, finding, "read")
@@ -137,13 +137,13 @@ _RELATED = {
 
 
 def _rows(history: History, finding: Finding, f: str) -> Ints:
-    """The rows of the operations `f` on the key of the finding."""
+    """Returns the rows of the operations named `f` on the finding's key."""
     c = history.columns
     return np.flatnonzero(c.named(f) & (c.key == max(c.keys.known(finding.get("key")), 0)))
 
 
 def _reads(history: History, finding: Finding) -> list[int]:
-    """The rows of answered reads of lists, in the order of their calls."""
+    """Returns the rows of the answered reads of lists on the finding's key, in call order."""
     c, rows = history.columns, _rows(history, finding, "read")
     rows = rows[(c.outcome[rows] == Outcome.OK) & (c.completed[rows] != NEVER)]
     rows = rows[np.argsort(c.invoked[rows], kind="stable")]

@@ -46,7 +46,7 @@ def on_node(op: ShownOperation) -> str:
 
 
 def value_after(op: ShownOperation) -> Any:
-    """The value after the operation, as far as the operation shows it."""
+    """Returns the value that the operation read or wrote."""
     if is_read(op):
         return op["result"]
     given = op["value"]
@@ -73,7 +73,6 @@ def _json(data: Any) -> str:
 
 
 def steps(transaction: Any) -> list[str]:
-    """Returns a text for each step of a transaction."""
     return [
         f"read {_name(key)} → {value(what)}" if f == "r" else f"{_verb(f)} {_name(key)} {value(what)}"
         for f, key, what in transaction
@@ -125,7 +124,7 @@ def label(op: ShownOperation) -> str:
 
 
 def extent(read: ShownOperation) -> str:
-    """Returns what a read of a set asked for."""
+    """Returns in words how much of a set a read asked for."""
     return "the newest elements" if isinstance(read["value"], dict) else "all data"
 
 
@@ -134,7 +133,7 @@ def is_read(op: ShownOperation) -> bool:
 
 
 def clause(op: ShownOperation) -> str:
-    """A clause whose subject is the client: `was told that 9 was written`."""
+    """Returns what happened to the client, such as `was told that 9 was written`."""
     if op["type"] == "info":
         return f"asked to {request_text(op)}, with an unknown outcome"
     if op["type"] == "fail":

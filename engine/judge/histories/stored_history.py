@@ -179,7 +179,7 @@ def _default_checker_name(spec: str) -> str:
 
 
 def _build_checker(options: Options) -> Checker:
-    """Raises BadInput where there is no such spec, checker or option."""
+    """Builds the checker that the options name. Raises BadInput for an unknown spec, checker or option."""
     cls = CHECKERS.get(options.checker or _default_checker_name(options.spec), "--checker")
     known = {parameter.name for parameter in parameters(cls)}
     chosen: dict[str, Any] = {"spec": options.spec} if "spec" in known else {}

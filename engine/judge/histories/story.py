@@ -160,7 +160,7 @@ def _element_in_words(op: ShownOperation, finding: Finding) -> tuple[str, str] |
 
 
 def _write_name(finding: Finding) -> str:
-    """`write #7`: the workload numbers the elements that it adds."""
+    """Returns the name of the write that a finding is about, such as `write #7`."""
     element = finding["element"]
     if element == NEW_VALUE and "key" in finding:
         return f"the update of key {finding['key']}"
@@ -288,7 +288,7 @@ def _contradiction_sentence(
 
 
 def _overwritten_write(last: ShownOperation, sure: list[ShownOperation]) -> ShownOperation | None:
-    """The operation that wrote what `last` read, if it ended before another one changed the value."""
+    """Returns the write whose value `last` read, if a later write had replaced it, or else None."""
     if not is_read(last):
         return None
     wrote = [

@@ -23,7 +23,7 @@ def exceed(is_lost: NDArray[np.bool_], lost_before: int, written_before: int) ->
 
 
 def _highest_share(lost: int, written: int) -> float:
-    """The upper end of Wilson's score interval."""
+    """Returns the highest plausible share of lost writes: the upper end of Wilson's score interval."""
     square = DEVIATIONS**2
     spread = DEVIATIONS * math.sqrt(lost * (written - lost) / written + square / 4)
     return min(1.0, (lost + square / 2 + spread) / (written + square))

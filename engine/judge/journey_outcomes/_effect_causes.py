@@ -31,7 +31,7 @@ class Losses(NamedTuple):
 
 
 def _has_reset(run: Recording) -> bool:
-    """Whether the run reset open connections before its baseline, to put a proxy for requests in place."""
+    """Returns whether the run reset open connections before its baseline, to insert a request proxy."""
     has_link = destinations.link_nodes(run.experiment) or any(node.upstream for node in run.target.nodes)
     return not has_link and any(
         isinstance(step.fault, request_faults.RequestFault) for step in run.experiment.faults
@@ -39,7 +39,7 @@ def _has_reset(run: Recording) -> bool:
 
 
 class Causes:
-    """For one effect. It compares the last reading with the one before the first fault, if the run has that."""
+    """Explains one data check's wrong writes, by comparing its last reading with one before the faults."""
 
     def __init__(self, run: Recording, journey: int, effect: int, marks: Marks, state: EffectState) -> None:
         self._run, self._marks, self._state = run, marks, state
@@ -64,7 +64,7 @@ class Causes:
         return np.isin(numbers, self._marks.number(due[due + self._passes["latency"] < time]))
 
     def _overdue(self, numbers: Numbers) -> NDArray[np.bool_]:
-        """Which of these passes were over at the early reading, and not in it."""
+        """Returns which of these passes had ended, but not arrived, at the reading before the first fault."""
         return self._over_before(numbers, self._read_at - SETTLED) & ~np.isin(numbers, self._early)
 
     def vanished(self, lost: Numbers) -> int | None:
@@ -72,7 +72,7 @@ class Causes:
         return int(np.isin(lost, self._seen).sum()) if self._read_at or len(self._seen) else None
 
     def of_duplicates(self, twice: Numbers, faults: list[str]) -> list[str]:
-        """Corrects `faults` for passes that were over before the first fault. Only a redelivery can repeat these."""
+        """Returns the fault to blame for each duplicate. Before the first fault, only a redelivery counts."""
         run, blames = self._run, np.array(faults, object)
         redelivering = (
             fault.id
@@ -87,7 +87,7 @@ class Causes:
         return list(blames)
 
     def losses(self, missing: Numbers, acknowledged: Numbers, found: Numbers, faults: list[str]) -> Losses:
-        """Corrects `faults` for the marks that were lost before the first fault, and for those that this explains."""
+        """Returns the fault to blame for each missing write. Losses that also happen without one blame none."""
         is_idle = bool(self._state.get("idle"))
         may_wait = is_idle or self._run.target.kind == WORKER or self._effect.within
         waited = int(self._effect.patience * NS) if may_wait or self._overdue(found).any() else SETTLED
@@ -107,9 +107,9 @@ class Causes:
         return Losses(list(blames), len(gone), by_fault)
 
     def may_arrive(self, lost: Numbers, later: Numbers) -> Numbers:
-        """Returns those of the missing passes that may still be in a queue. `later` follow the last one that arrived.
+        """Returns those of the `lost` passes that may still be in a queue. `later` follow the last one that arrived.
 
-        Of jobs that a queue holds only the number is known, so the latest passes stand for them.
+        A queue tells only how many jobs it holds, so the latest passes stand for them.
         """
         if self._state.get("given_up"):
             return lost[:0]
@@ -121,7 +121,7 @@ class Causes:
         ]
 
     def _has_stalled_in_part(self, unseen: Numbers) -> bool:
-        """Whether passes still went missing between others after the recovery, as when one partition has no consumer."""
+        """Returns whether writes still went missing after the recovery, as when a partition has no consumer."""
         run = self._run
         recovered = max(run.last_rollback, run.end - int(run.experiment.recovery.stable * NS))
         return self._has_broker and int((self._marks.due(unseen) >= recovered).sum()) >= MIN_STALLED
@@ -133,12 +133,12 @@ class Causes:
         return len(waiting) if goes_on or self._may_wait_for_broker() else 0
 
     def _may_wait_for_broker(self) -> bool:
-        """Whether the run has a broker, and ended before any pass was acknowledged again."""
+        """Returns whether the run has a broker, and no pass was acknowledged after the last rollback."""
         flags = self._passes["node"][self._passes["scheduled"] >= self._run.last_rollback]
         return self._has_broker and bool(len(flags)) and not (flags & recorded.ACKNOWLEDGED).any()
 
     def why_cut_off(self, found: Numbers, later: Numbers) -> str:
-        """Why the absence of the `later` passes, which follow the last of `found`, proves nothing; or "".
+        """Returns why the data check's list may be cut off, so that missing `later` passes prove nothing, or "".
 
         A list without paging ends when its page is full. A consumer that a fault has stopped ends at that fault.
         """

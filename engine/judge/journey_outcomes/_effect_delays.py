@@ -35,7 +35,7 @@ class _Waits(NamedTuple):
 
     @property
     def queued(self) -> Numbers:
-        """The part of `least` after the acknowledgment. Only that makes a write late: a slow answer has its own limits."""
+        """Returns for how long each write waited at least after its acknowledgment. Only that makes it late."""
         return (self.absent - self.accepted).clip(0)
 
     @property
@@ -139,7 +139,7 @@ def _times_down(run: Recording, store: str) -> list[tuple[int, int]]:
 
 
 def _backlog(run: Recording, waits: _Waits, result: EffectResult) -> Backlog | None:
-    """Returns None unless writes were late after the first injection."""
+    """Returns the wait of the write that a fault delayed most, or None if no write was late after one."""
     is_late = (waits.queued >= result.late_from * NS) & (waits.absent > run.first_injection)
     is_late &= ~np.array([run.may_be_late_by_host(at) for at in waits.accepted.tolist()])
     if not run.faults or not is_late.any():

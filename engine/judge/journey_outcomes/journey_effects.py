@@ -224,7 +224,7 @@ def _wrong_marks(
 
 
 def blamed_faults(run: Recording, dues: Numbers) -> list[str]:
-    """Returns for each pass the id of the latest fault injected when it began, or else of the first.
+    """Returns the id of the fault to blame for each pass: the latest one when it was due, or else the first.
 
     A fault also harms passes just before it, as when a failover loses acknowledged writes. So the last second before
     an injection counts for that fault, unless an earlier one was still active.

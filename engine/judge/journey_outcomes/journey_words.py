@@ -39,7 +39,7 @@ class Fate(Enum):
 
     @property
     def is_wrong(self) -> bool:
-        """Whether writes are known to be missing, duplicated or partial."""
+        """Returns whether writes are known to be missing, duplicated or partial."""
         return self not in (Fate.NOT_COUNTED, Fate.LATE, Fate.INTACT)
 
 
@@ -59,7 +59,7 @@ class Writes(NamedTuple):
 
 
 def is_participle(effect: str) -> bool:
-    """Whether the name fits into `the order was …`."""
+    """Returns whether a data check's name, such as `charged`, completes `the order was …`."""
     return bool(_PARTICIPLE.fullmatch(effect))
 
 

@@ -208,10 +208,7 @@ def judge_data_checks(run: Recording) -> list[Judgement]:
 
 
 def health_only(run: Recording) -> list[str]:
-    """The web services of which the run asked nothing but a health page, and which no journey reached.
-
-    The target has an empty name.
-    """
+    """Returns the web services that got only health checks and no journey. The target is named ""."""
     if run.experiment.load:  # it may use any of them
         return []
     services = {"": run.target} | {service.name: service for service in run.watched}

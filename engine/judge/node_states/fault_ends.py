@@ -26,7 +26,7 @@ def add_real_end(fault: Fault, events: Sequence[Event], target: str) -> Fault:
 
 
 def _last_start(fault: Fault, events: Sequence[Event], target: str) -> float | None:
-    """Returns when the last of its nodes ran again; None if that was not seen."""
+    """Returns when the last of the fault's nodes ran again, or None if that was not seen."""
     starts: dict[str, float] = {}
     for event in events:
         is_own = event.data.get("service", target) == (fault.service or target)

@@ -37,7 +37,7 @@ def rows(run: Recording) -> list[Json]:
 
 
 def figures(run: Recording) -> list[Json]:
-    """What other faults have counted on each node, such as the lookups under `move-address`."""
+    """Returns a row for each node with what a fault counted there, such as lookups under `move-address`."""
     events = {e.data["id"]: e.data for e in run.events if e.kind == "fault" and e.data.get("observed")}
     return [
         {"fault": id, "service": event.get("service", run.target.name), "node": node, **observed["figures"]}
@@ -77,7 +77,7 @@ def _shutdown(run: Recording, observed: Json) -> Json:
 
 
 def _rollout(run: Recording, id: str, observed: Json) -> Json:
-    """Counts what users of the Service lost until the rollback was over, which is a rollout too.
+    """Counts the requests that failed from a Kubernetes rollout's first signal until its rollback was over.
 
     The server may rightly close an idle connection as a request arrives, so a reset does not count.
     """
@@ -104,7 +104,7 @@ def _rollout(run: Recording, id: str, observed: Json) -> Json:
 
 
 def _accepted_requests(broken: Sequence[BrokenRequest], seen: Sequence[Sequence[int]]) -> list[BrokenRequest]:
-    """Returns the requests that the node had read: each began and ended along with one that it was seen to hold."""
+    """Returns the broken requests that the node had read: their times match one it was `seen` to hold."""
     left, found = list(broken), []
     for received, last_seen in seen:
         for request in left:

@@ -45,7 +45,7 @@ def _lanes_down_at_end(run: Recording) -> list[Lane]:
 
 
 def _last_checks(run: Recording, lane: Lane) -> Samples:
-    """Returns a lane's checks of the final stable time. At a low rate, it extends that time to get enough."""
+    """Returns one probe's checks of one node in the run's last seconds, enough to judge by."""
     every = run.experiment.steady_state[lane.probe].every
     since = run.end - int(max(run.experiment.recovery.stable, (LAST_FAILED + 0.5) * every) * NS)
     checks = run.samples[(run.samples["probe"] == lane.probe) & (run.samples["node"] == lane.node)]
@@ -53,7 +53,7 @@ def _last_checks(run: Recording, lane: Lane) -> Samples:
 
 
 def _is_gone(run: Recording, lane: Lane) -> bool:
-    """Whether the node itself takes no connection or does not run, which no dependency explains."""
+    """Returns whether the node refuses connections or does not run, which no dependency can explain."""
     is_worker = run.experiment.steady_state[lane.probe].kind == WORKER
     return is_worker or bool(_last_checks(run, lane)["status"][-1] == Status.CONNECTION)
 

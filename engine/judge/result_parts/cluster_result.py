@@ -29,7 +29,7 @@ class Takeover(JsonObject):
 
     @property
     def is_late(self) -> bool:
-        """Whether another node became the leader only after the fault had ended."""
+        """Returns whether another node became the leader only after the fault had ended."""
         return self.after is not None and self.after >= self.fault_lasted
 
 
@@ -104,5 +104,5 @@ class Cluster(JsonObject):
     on_busy_host: Annotated[bool, "whether this host was overloaded, which slows the start of nodes"] = False
 
     def replicas_that(self, state: str) -> list[str]:
-        """The nodes whose copy has this state."""
+        """Returns the nodes whose copy of the data has this state, such as `same` or `differs`."""
         return [replica.node for replica in self.replicas if replica.state == state]

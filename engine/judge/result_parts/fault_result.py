@@ -85,21 +85,21 @@ class Fault(JsonObject):
 
     @property
     def late(self) -> float:
-        """By how many seconds the injection was late; 0 where that is no more than it usually takes."""
+        """Returns by how many seconds the injection was late, or 0 for a usual delay."""
         return lateness(self.due_at, self.injected_at)
 
     @property
     def lasted(self) -> float:
-        """The seconds until its rollback began; 0 without a rollback."""
+        """Returns the seconds from the injection until the rollback began, or 0 without a rollback."""
         return 0.0 if self.healing_at is None else self.healing_at - self.injected_at
 
     def has(self, traits: FaultTrait) -> bool:
-        """Whether its kind has one of these traits. A kind that is no longer installed has none."""
+        """Returns whether this kind of fault has any of these traits. An uninstalled kind has none."""
         return bool(named_fault(self.name).traits & traits)
 
 
 def join_parts(faults: Iterable[Fault]) -> list[Fault]:
-    """Returns the faults with one for each lost zone or host, which lasts until the last of its parts is over."""
+    """Merges the faults that make up one lost zone or host into one, which lasts until all are over."""
     groups: dict[str, list[Fault]] = {}
     for fault in faults:
         groups.setdefault(fault.part_of or fault.id, []).append(fault)

@@ -85,7 +85,7 @@ class Backlog(JsonObject):
 
     @property
     def excess(self) -> float:
-        """The seconds that count toward the recovery time."""
+        """Returns by how many seconds the write was late, without chaosboard's own wait."""
         return round(self.end - self.start - self.own_wait, 3)
 
 
@@ -155,13 +155,13 @@ class EffectResult(JsonObject):
 
     @property
     def late_from(self) -> float:
-        """The delay from which a write counts as late."""
+        """Returns the delay in seconds from which a write counts as late."""
         usual = self.usual_delay or 0.0
         return usual + max(MIN_LATE, MIN_LATE_SHARE * usual)
 
     @property
     def is_late(self) -> bool:
-        """Whether a write was late for certain. Some earlier releases stored only `delay`."""
+        """Returns whether a write was certainly late. Some earlier releases stored only `delay`."""
         return ((self.delay if self.least_delay is None else self.least_delay) or 0.0) >= self.late_from
 
     @property
@@ -171,7 +171,7 @@ class EffectResult(JsonObject):
 
     @property
     def wrong(self) -> int:
-        """The number of lost, duplicated and partial marks."""
+        """Returns the number of lost, duplicated and partial writes."""
         lost = self.missing if self.lost_without_fault else self.lost
         return (lost or 0) + (self.duplicated or 0) + (self.partial or 0)
 
@@ -283,7 +283,7 @@ class OwnLoad(JsonObject):
 
 
 def marks_title(words: Collection[str]) -> str:
-    """Returns the heading for marks with these words of `EffectResult.word_for`."""
+    """Returns the heading for a list of wrong writes. `words` are their kinds, such as "missing"."""
     first = "Missing" if MISSING in words else "Lost"
     return f"{first}, duplicated and partial writes" if PARTIAL in words else f"{first} and duplicated writes"
 

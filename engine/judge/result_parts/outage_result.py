@@ -33,7 +33,7 @@ class OutageParts(JsonObject):
 
     @property
     def seconds(self) -> dict[str, float]:
-        """The duration of each part that was measured, in order."""
+        """Returns the seconds of each part of the outage that was measured, in order."""
         durations = zip(PARTS, (self.failover, self.routing, self.application), strict=True)
         return {part: duration for part, duration in durations if duration is not None}
 

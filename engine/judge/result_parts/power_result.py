@@ -39,7 +39,7 @@ def judge_move_back(events: Sequence[Event]) -> list[Judgement]:
 
 
 def explanation(result: Result) -> str:
-    """Says over which time the lost writes were acknowledged. Empty unless power failures were the only faults."""
+    """Explains in words how power failures lost writes. Returns "" if other faults may have lost them."""
     if nodes := restored_nodes(result.faults):
         return f"{nodes} could not start with the files that were on disk, and got those from before the run."
     if not result.faults or not all(fault.has(FaultTrait.DROPS_UNSYNCED) for fault in result.faults):

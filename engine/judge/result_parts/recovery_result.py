@@ -62,7 +62,7 @@ class Recovery(JsonObject):
 
     @property
     def interval(self) -> float:
-        """The usual time between two checks; 0 if it is unknown."""
+        """Returns the usual seconds between two checks, or 0 if that is unknown."""
         return (self.uncertainty or 0.0) - self.held_back
 
     @property
@@ -81,7 +81,7 @@ class Recovery(JsonObject):
 
     @property
     def in_words(self) -> str:
-        """The recovery time as people read it: `11.0 s`, `≥ 11.0 s`, `No outage`, `Not recovered` or `Not measured`."""
+        """Returns the recovery time as text, such as `11.0 s`, `≥ 11.0 s` or `Not recovered`."""
         took, measured = self.time_to_recover_from_injected, self.availability is not None
         if self.at_least:
             return f"≥ {text.seconds(self.at_least)}"
@@ -94,7 +94,7 @@ class Recovery(JsonObject):
         )
 
     def cut_short(self) -> "Recovery":
-        """Returns these figures for a run that was aborted or halted."""
+        """Returns a copy marked as cut short if the outage had not ended, for an aborted or halted run."""
         is_open = self.broken and self.time_to_recover_from_injected is None
         return replace(self, is_cut_short=True) if is_open else self
 
@@ -150,7 +150,7 @@ class Users(JsonObject):
 
     @property
     def errors(self) -> int:
-        """The requests that got an error or a reset from the application."""
+        """Returns how many requests got an error or a reset, without those that timed out."""
         return self.failed - self.timed_out
 
     @property

@@ -49,7 +49,7 @@ def impact_label(impact: str, basis: str = "") -> str:
 
 
 def checks_a_process(run: Recording, state: Instrument) -> bool:
-    """Whether the probe shows only that a worker runs."""
+    """Returns whether the probe shows only that a worker's process runs."""
     if not isinstance(state, SteadyState):
         return False
     service = next((service for service in run.watched if service.name == state.service), run.target)

@@ -15,10 +15,10 @@ WORKLOAD = "workload"
 
 
 def with_clients(run: Recording, checked: Result) -> Result:
-    """Returns `checked` with the users' figures of the workload's clients instead of the checks, if they decide.
+    """Returns the result with the workload's clients as its users, where they tell more than the checks.
 
-    The clients of a cluster decide unless the checks saw something worse. Elsewhere, they decide if they did.
-    They also decide if no other request uses the target.
+    On a cluster they do unless the checks saw something worse. Elsewhere they must have seen something worse themselves,
+    or be the only ones that use the target.
     """
     if not (run.experiment.workload and checked.users and run.usual_operations):
         return checked
@@ -54,7 +54,7 @@ def _severity(result: Result) -> tuple[bool, bool, bool]:
 
 
 def _recovery_from_write_pauses(run: Recording) -> Recovery:
-    """Each pause in writes is an outage, and the longest is the recovery time."""
+    """Returns recovery figures in which each pause in writes is an outage. The longest is the recovery time."""
     spacing = run.usual_operations["writes"].spacing / NS
     recovery = Recovery(probe="writes", uncertainty=spacing, time_to_recover_from_healed=0.0)
     if not (pauses := run.write_pauses):

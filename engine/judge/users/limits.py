@@ -118,7 +118,7 @@ def _judge_time(name: str, what: str, took: float, limit: float, uncertainty: fl
 
 
 def _unless_by_rollback(run: Recording, result: Result, in_time: Judgement) -> Judgement:
-    """Overrules `in_time` if a fault that was to stay until users had recovered needed its rollback."""
+    """Returns `in_time`, unless users recovered only through the rollback of a fault that they should survive."""
     needed = [fault for fault in result.faults if fault.needed_rollback and awaits_recovery(run, fault)]
     if not needed:
         return in_time

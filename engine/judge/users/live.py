@@ -59,7 +59,7 @@ def _overlaps_fault(interval: Interval, fault: Fault) -> bool:
 
 
 def with_pending_lock(tiles: dict[str, Tile], summary: Json) -> dict[str, Tile]:
-    """If the workload takes a lock, its tiles replace those about the data, as in the report."""
+    """Returns the tiles with those on data replaced by pending lock tiles, if the workload takes a lock."""
     if (summary.get("workload") or {}).get("name") != "lock":
         return tiles
     names = {"lost": HOLDERS, "reads": TAKEN}

@@ -83,7 +83,7 @@ def _ended_with_failover(result: Result, fault: Fault, ended: float) -> bool:
 
 
 def lasted_as_the_fault(result: Result) -> bool:
-    """Whether the outage began with the only fault, and ended with its rollback."""
+    """Returns whether the outage began with the only fault, and ended with its rollback."""
     recovery = result.user_recovery
     if result.outage_ended_by != ROLLBACK or len(result.faults) > 1 or len(recovery.outages) > 1:
         return False

@@ -85,7 +85,7 @@ def users_note(users: Users, state: str) -> str:
 
 
 def _explain_recovery_time(result: Result) -> str:
-    """Returns the note that a reader needs to understand the figure, or to square it with the headline."""
+    """Returns a short note that explains the recovery time, or why it differs from the headline's."""
     recovery = result.user_recovery
     if result.impact_basis == PROCESS_CHECKS:
         return f"of {recovery.service or result.target}, not of users"

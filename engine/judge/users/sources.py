@@ -97,13 +97,13 @@ def _with_end(run: Recording, recovery: Recovery) -> Recovery:
 
 
 def _from_onset(recovery: Recovery) -> Recovery:
-    """Counts from the first failure, as the pause of test clients does. A failover may begin long after its fault."""
+    """Returns the recovery timed from the first failure, since a failover may begin long after its fault."""
     took = recovery.time_to_recover_from_injected
     return replace(recovery, time_to_recover_from_injected=took and round(took - recovery.onset, 6))
 
 
 def _summary(run: Recording) -> Json:
-    """Returns what `user_probes` reads of the event `run`, from the files: these are complete in each format."""
+    """Rebuilds the probes and services of the run's first event from its files, which every release has."""
 
     def probe(state: Instrument) -> Json:
         return {

@@ -26,7 +26,7 @@ class Tile(NamedTuple):
 
 
 def fit_notes(*parts: str) -> list[str]:
-    """Returns notes whose first line has as many of the leading parts as fit."""
+    """Returns the parts as lines below a tile, with as many joined in the first line as fit."""
     notes = list(filter(None, parts))
     while len(notes) > 1 and len(line := " · ".join(notes[:2])) <= LINE_LENGTH:
         notes[:2] = [line]
@@ -49,7 +49,7 @@ def users_limit_name(result: Result, name: str) -> str:
 
 
 def limit_of(result: Result, *names: str) -> Judgement | None:
-    """Returns the judgement of a missed limit with one of these names, or else of the first, or None."""
+    """Returns the judgement on one of the limits with these names, preferring a failed one, or None."""
     found = [judgement for name in names for judgement in result.expectations if judgement.name == name]
     return min(found, key=lambda judgement: judgement.verdict is not Verdict.VIOLATED, default=None)
 

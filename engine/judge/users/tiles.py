@@ -51,7 +51,7 @@ def tiles(result: Result, last_recovery: str = "") -> dict[str, Tile]:
 
 
 def request_tiles(result: Result, last_recovery: str = "") -> dict[str, Tile]:
-    """The tiles about requests, which every run has."""
+    """Returns the tiles that every run has: recovery time, failed requests, latency and lost writes."""
     if (users := result.users) and users.requests and result.impact_basis != UNUSED:
         failed, latency = _failed_requests_tile(result, users), _latency_tile(result, users)
         if result.doubt and not result.impact:
@@ -67,7 +67,7 @@ def request_tiles(result: Result, last_recovery: str = "") -> dict[str, Tile]:
 
 
 def key_figures(result: Result) -> list[str]:
-    """The tiles as lines of text, without those that have nothing to tell."""
+    """Returns the run's key figures as lines of text, without those that were not measured."""
     lines = []
     has_lost = result.is_about_cluster and result.operations and result.operations.lost
     if result.impact == UNAFFECTED and has_lost:
@@ -106,7 +106,7 @@ def failed_requests(users: Users, tone: str) -> Tile:
 
 
 def too_few_succeeded(users: Users) -> str:
-    """Returns why there is no percentile, or ""."""
+    """Returns a note if too few requests succeeded to give a percentile, or else ""."""
     good = users.requests - users.failed
     if good >= MIN_FOR_PERCENTILE:
         return ""

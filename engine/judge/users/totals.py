@@ -27,10 +27,9 @@ def measure_users(
     result: Result,
     timeouts: Mapping[str, Integers],
 ) -> tuple[str, Users]:
-    """Returns the impact and the figures. `readings` and `recoveries` are those of the users' probes.
+    """Returns the impact on users and their figures, from the `readings` and `recoveries` of their probes.
 
-    `result` has the outages of nodes, and the backlogs.
-    `timeouts` has the scheduled times of the readings for which chaosboard stopped waiting.
+    `result` has the outages of nodes, and the backlogs. `timeouts` has when the readings that timed out were due.
     """
     stable = min(run.stable_times, default=int(run.experiment.recovery.stable * NS))
     recovery = slowest(recoveries)
@@ -110,7 +109,7 @@ def _total_seconds(periods: Sequence[Period], recovery: Recovery, without: int =
 def _without_waits(
     readings: Readings, timeouts: Integers, spans: Sequence[Period], stable: int
 ) -> list[Period]:
-    """Returns the parts of `spans` with errors. Each error lasts until it arrives, or until the next request."""
+    """Returns the parts of `spans` in which requests got errors, as opposed to timeouts."""
     is_error = ~readings.good & ~np.isin(readings.scheduled, timeouts)
     ends = np.maximum(readings.completed, np.append(readings.scheduled[1:], 0))
     errors = merge_periods(

@@ -9,7 +9,7 @@ from engine.judge.users.words import fault_of
 
 
 def unused_service(run: Recording, result: Result) -> str:
-    """Returns the name of the first such service if users seem unaffected, and otherwise ""."""
+    """Returns a service that had a fault but no measured request, if users seem unaffected, or else ""."""
     users = result.users
     if not users or users.source == "workload" or result.impact != UNAFFECTED:
         return ""
@@ -29,7 +29,9 @@ def request_of(run: Recording, state: Instrument) -> str:
 
 
 def _first_unused(run: Recording, users: Users) -> str:
-    """A fault on outgoing calls counts for the service that is called."""
+    """Returns the first service with a fault that no user request reaches, or "". A fault on calls counts for the one
+    called.
+    """
     states = [state for state in run.instruments if state.name in users.probes]
     for fault in run.faults:
         planned = fault_of(run, fault)

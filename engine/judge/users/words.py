@@ -63,7 +63,7 @@ def victims(run: Recording, fault: Fault) -> tuple[str, ...]:
 
 
 def breaks_one_link(run: Recording, fault: Fault) -> bool:
-    """Whether the fault parts only two nodes, which both still reach the others."""
+    """Returns whether the fault separates only two nodes, which both still reach the others."""
     ends = {end for link in run.blocked_links(fault) for end in link}
     return (
         not fault.service
@@ -73,7 +73,7 @@ def breaks_one_link(run: Recording, fault: Fault) -> bool:
 
 
 def is_graceful(run: Recording, fault: Fault) -> bool:
-    """Whether the fault asked its nodes to shut down."""
+    """Returns whether the fault asked its nodes to shut down, rather than crashing them."""
     planned = fault_of(run, fault)
     return bool(planned and planned.is_graceful(_nodes_of(run, fault)))
 
@@ -113,7 +113,7 @@ def when(run: Recording, ids: Collection[str] = ()) -> str:
 
 
 def when_lost(run: Recording, ids: Collection[str] = ()) -> str:
-    """Returns the clause of `when`, with `after` in a failover: a former leader can lose writes much later."""
+    """Returns a clause such as `when db was killed`. A failover gets `after`, as it can lose writes later."""
     return as_after(when(run, ids)) if run.last_demotion else when(run, ids)
 
 
@@ -228,7 +228,7 @@ def _duration_phrase(users: Users, seconds: float) -> str:
 
 
 def _has_unchecked_jobs(run: Recording) -> bool:
-    """Whether the faults hit only workers, and no journey looks for what these do."""
+    """Returns whether the faults hit only workers, and no data check verifies their work."""
     hit = {fault.service for fault in run.faults}
     states = [state for state in run.experiment.steady_state if state.service in hit]
     is_of_workers = bool(states) and all(checks_a_process(run, state) for state in states)

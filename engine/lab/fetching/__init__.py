@@ -133,7 +133,7 @@ class _Session:
         return True
 
     def _publish(self, program: Program, launchers: list[Path]) -> None:
-        """Moves the launchers into `bin`, the program's own last: whoever finds it also finds those beside it."""
+        """Moves the launchers into `bin`. The program's own comes last, so that the others exist once it is found."""
         own = {*program.commands, *(Path(pattern).name for pattern in program.elsewhere)}
         for launcher in sorted(launchers, key=lambda path: path.name in own):
             target = self.folder / "bin" / launcher.name

@@ -73,10 +73,9 @@ class Apt:
                 self._run_apt_get(*INSTALL, "--no-remove", package, *more, finish=True)
 
     def download(self, package: str) -> list[Path]:
-        """The archives of the package and of the dependencies that this machine lacks.
+        """Downloads the package and the dependencies that this machine lacks, and returns the archives.
 
-        Those named like it come even if they are installed, since programs look for them beside themselves:
-        redis-server is a link into redis-tools.
+        Packages named like it come even if installed: redis-server is a link into redis-tools beside it.
         """
         archives = self.home / package
         with self._with_updated_lists(*self._private_options):
@@ -126,7 +125,7 @@ class Apt:
             raise
 
     def _run_apt_get(self, *arguments: str, cwd: Path = Path("/"), finish: bool = False) -> str:
-        """Runs apt-get, again while a lock is held: DPkg::Lock::Timeout is silent, and covers only dpkg's locks."""
+        """Runs apt-get, and retries while a lock is held. DPkg::Lock::Timeout is silent, and covers only dpkg's locks."""
         waiting = False
         while True:
             try:

@@ -23,7 +23,7 @@ ALONE = "<exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></
 
 
 def download(commands: Commands, mvn: str, artifacts: Sequence[str], folder: Path) -> Path:
-    """Returns a new folder in `folder` with the jars of `artifacts`, and of all that the first one needs."""
+    """Downloads the jars of `artifacts` and the first one's dependencies, and returns their new folder."""
     folder.mkdir()
     listed = (DEPENDENCY.format(*name.split(":"), ALONE if i else "") for i, name in enumerate(artifacts))
     (folder / "pom.xml").write_text(POM.format("".join(listed)))

@@ -37,7 +37,7 @@ FONTS = """\
 
 
 def relocate(tree: Path) -> None:
-    """Points each link to the file in the tree, or else to that of the machine, and makes the fonts known."""
+    """Fixes an unpacked package's links to point into its tree, or else to the machine's files, and registers its fonts."""
     for link in [path for path in tree.rglob("*") if path.is_symlink()]:
         installed = Path(os.path.normpath("/" / link.parent.relative_to(tree) / link.readlink()))
         inside = tree / installed.relative_to("/")
@@ -63,7 +63,7 @@ def launchers(tree: Path, folder: Path) -> list[Path]:
 
 
 def load(tree: Path) -> None:
-    """Loads the libraries into this process, which then finds them by their names."""
+    """Loads an unpacked package's shared libraries into this process, which then finds them by name."""
     if (tree / FONTS_FILE).exists():
         os.environ.setdefault("FONTCONFIG_FILE", str(tree / FONTS_FILE))
     left = {library for folder in _glob_all(tree, LIBRARIES) for library in folder.glob("*.so.*")}

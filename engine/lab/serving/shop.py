@@ -31,13 +31,13 @@ if HAS_CUSTOMERS:
 
 
 def price(product: int) -> int:
-    """Asked of the API by its balancer, as one service asks another."""
+    """Asks the API for a product's price through the balancer, as one service would ask another."""
     with urllib.request.urlopen(f"http://{os.environ['PEERS']}/prices/{product}", timeout=TIMEOUT) as answer:
         return int(answer.read())
 
 
 def order(environ: WSGIEnvironment) -> Answer:
-    """Stores a guest's order under the caller's own number: the same order twice is one."""
+    """Stores a guest's order under the number that the caller gives, so that a repeated order is stored once."""
     given = parse_qs(environ["wsgi.input"].read(int(environ.get("CONTENT_LENGTH") or 0)).decode())
     number, product = int(given["number"][0]), int(given.get("product", ["1"])[0])
     query(
@@ -48,7 +48,7 @@ def order(environ: WSGIEnvironment) -> Answer:
 
 
 def health() -> Answer:
-    """Fails while orders fail."""
+    """Answers the health check, which fails while a dependency that orders need fails."""
     if _CHECKS_DEPENDENCIES:
         query("SELECT 1")
         if HAS_CUSTOMERS and (failing := customers.failing_dependencies()):

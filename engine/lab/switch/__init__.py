@@ -51,7 +51,7 @@ class Answer(TypedDict, total=False):
 
 
 def call(path: Path, message: Order) -> Answer:
-    """The answer of the switch at `path`; raises Unreachable where none runs, EngineError where it says no."""
+    """Sends an order to the switch at `path` and returns its answer. Raises Unreachable, or EngineError if it refuses."""
     try:
         answer: Answer | None = json_line.call(path, message, ANSWER_TIMEOUT)
     except (OSError, ValueError):

@@ -41,7 +41,7 @@ class Effect:
 
     @property
     def singles_out(self) -> bool:
-        """Whether packets must have the size that they would have on a wire."""
+        """Returns whether the effect works on single packets, which must then have their size on a wire."""
         return bool(self.loss or self.duplicate or self.reorder or self.corrupt or self.rate)
 
     def carrier(self) -> "Carrier":
@@ -95,7 +95,7 @@ class _Carrier:
                 yield sent, packet
 
     def _add_delay(self, due: int) -> int:
-        """When to send a packet that would be sent at `due` without latency and reordering.
+        """Returns when to send a packet that is due at `due`, after adding latency and the delay of reordering.
 
         A reordered packet is held from now on, not from `due`: where the switch is late, the packets behind it have
         arrived already, and all would be sent in their old order.

@@ -135,6 +135,6 @@ class Lanes:
 
 
 def _lanes_for_packet(buffer: bytearray, lanes: dict[bytes, Lane]) -> Iterable[Lane]:
-    """The lane to the receiver of a packet; all lanes for a broadcast."""
+    """Returns the lane to the packet's receiver, or all lanes for a broadcast."""
     lane = lanes.get(bytes(buffer[TO]))
     return (lane,) if lane else lanes.values() if buffer[TO][0] & 1 else ()

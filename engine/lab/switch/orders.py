@@ -67,7 +67,7 @@ class Orders:
         return toward + [self._lanes.lane(node, other) for other in others if direction != "to-node"]
 
     def _clear_when_expired(self, mark: str) -> None:
-        """Ends the disturbance when it has expired; it may have been cleared or replaced meanwhile."""
+        """Clears the disturbance if it has expired, or else sets a timer to check again."""
         left = self._until.get(mark, 0.0) - time.monotonic()
         if left <= 0:
             self._clear(mark)

@@ -77,7 +77,7 @@ class System(ABC):
 
     @abstractmethod
     def ready(self, cluster: ClusterServers) -> bool:
-        """Whether the whole system serves."""
+        """Returns whether all servers of the system are up and serve."""
 
 
 REGISTRY: Registry[System] = Registry("engine.lab.systems", System, "system", part="lab", of_stores=True)  # type: ignore[type-abstract]  # the family's base

@@ -101,7 +101,7 @@ class Balanced(System):
         return [self._lay_out_balancer(site, site.places[0], numbers[0], backends), *backends]
 
     def _node(self, site: Site, name: str, place: Place, port: int) -> Server:
-        """A node, whose only client is the balancer; that one connects through the node's link."""
+        """Lays out one backend node. Its only client is the balancer, which connects through the node's link proxy."""
         argv = (sys.executable, "-m", self.service, place.host, str(port), name)
         environ, own = {"PYTHONPATH": str(ROOT)}, site.door(f"{place.host}:{port}")
         return Server(
@@ -147,4 +147,4 @@ class Balanced(System):
     @staticmethod
     @abstractmethod
     def well(server: Server) -> bool:
-        """Whether a node answers, or the balancer on behalf of one."""
+        """Returns whether the server passes a health check. The balancer passes it on to a node."""

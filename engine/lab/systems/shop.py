@@ -200,7 +200,7 @@ class Shop(System):
     def _lay_out_extras(
         self, site: Site, places: Sequence[Place], environ: dict[str, str]
     ) -> tuple[list[Server], dict[str, str]]:
-        """The servers that a small shop lacks, and the environment of the API with their addresses."""
+        """Lays out the queue, worker, payments and recommendations. Returns them with the API's extended environment."""
         *queued, paying, recommending, working = places
         rest = replace(site, places=tuple(places[:-1]), preferred=site.preferred[2 * (self.nodes + 3) :])
         ports = [port for (port,) in rest.ports(8000)]

@@ -59,7 +59,7 @@ class CheckedSession(Session):
         return self.session
 
     async def look(self) -> Reading:
-        """Checks the node, and turns errors into readings. A doubt about TLS starts a test handshake."""
+        """Checks the node, and turns errors into readings. If TLS may be set wrongly, it also tries a handshake."""
         start = time.monotonic()
         timer = None
         if not self._works and self._may_have_wrong_tls():
@@ -124,7 +124,7 @@ class CheckedSession(Session):
         return self.session.sampled_at() if self.session else None
 
     def _may_have_wrong_tls(self) -> bool:
-        """Returns whether TLS may be set wrongly. A node that has answered by TLS has another problem."""
+        """Returns whether the connection's TLS setting may be wrong. It is not if the node has answered over TLS."""
         if not self._connects or self._node.upstream.startswith(UDP):
             return False
         if kinds.facts_of(self._node.kind).ban:  # it would count the attempt as a broken handshake

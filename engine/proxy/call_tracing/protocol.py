@@ -17,7 +17,7 @@ class Protocol(ABC):
     @staticmethod
     @abstractmethod
     def begins(data: bytes) -> bool:
-        """Whether the start of an exchange has this protocol."""
+        """Returns whether `data`, the start of an exchange, is in this protocol."""
 
     @abstractmethod
     def read(self, data: bytes) -> Named | None:

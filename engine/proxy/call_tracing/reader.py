@@ -34,7 +34,7 @@ class Reader:
         return bool(self._protocol and self._protocol.misses_statement)
 
     def sent(self, data: bytes, now: int) -> Named | None:
-        """Returns the exchange that begins with this data of the caller, if one does."""
+        """Reads data from the caller, and returns the named exchange that it begins, or None."""
         if data == _AMQP_HEARTBEAT:
             return None
         heads = self._calls.sent(data, now)

@@ -46,7 +46,7 @@ class TracedStream:
         return self._awaits_body or self._aim is not None
 
     def hit(self) -> None:
-        """Fails the request, or lets it wait until its body shows whose it is."""
+        """Fails the request, or holds it until its body shows whether it has the mark that the fault aims at."""
         if self._aim:
             self._fail(self._aim)
         else:

@@ -68,7 +68,7 @@ class Tracer:
         self._exchanges: deque[Exchange] = deque(maxlen=MAX_EXCHANGES)
 
     def follow(self, order: TraceOrder) -> list[Exchange]:
-        """Takes the aim of an order, if it has one, and returns the exchanges that began since its time."""
+        """Sets the exchange to fail next if the order names one, and returns the exchanges since the order's time."""
         if "aim" in order:
             self._aim, self._mark = order["aim"], order.get("mark", "").encode()
             self._trace_id = order.get("trace_id", "").encode()
@@ -106,7 +106,7 @@ class Tracer:
             exchange["marked"] = True
 
     def awaits_mark(self, exchange: Exchange) -> bool:
-        """Whether only the lack of a mark keeps the fault from this exchange."""
+        """Returns whether the fault would hit this exchange if its body turned out to have the mark."""
         aim = self._aim
         return bool(aim and aim["marked"] and aim["name"] == exchange["name"] and not exchange["marked"])
 

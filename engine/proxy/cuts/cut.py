@@ -26,7 +26,7 @@ class Cut:
         self._is_over = False
 
     def take(self, data: bytes) -> None:
-        """Takes more of the body, and passes on what lies before its middle."""
+        """Buffers more of the body, and passes on the part before its middle."""
         if self._is_over or not data:
             return
         self._body += data[: MAX_BODY - len(self._body)]
@@ -61,7 +61,7 @@ class Cut:
         self.end()
 
     def _middle_boundary(self) -> int:
-        """The end of an event or a piece near the middle; 0 where there is none."""
+        """Returns the offset near the body's middle at which an event or a received piece ends, or 0."""
         if len(ends := self._events.ends) > 1:
             return ends[len(ends) // 2 - 1]
         half = len(self._body) // 2

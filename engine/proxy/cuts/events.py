@@ -56,7 +56,7 @@ class Lines(Events):
         self.awaits_first = not (self.ends or self._has_data) and bool(not start or _SSE.match(start))
 
     def _texts(self, body: bytearray) -> Iterator[tuple[bytes, int]]:
-        """Yields the new text in parts, each with the offset from which a caller has it."""
+        """Yields the body's new text, decompressed and in parts, each with the body's offset at which it ends."""
         is_packed = _PACKED.match(body)
         while len(body) > max(self._at, 1) and self._unpacked < MAX_UNPACKED:
             start = self._at

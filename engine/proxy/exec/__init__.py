@@ -27,7 +27,7 @@ def address(relay: int) -> str:
 
 
 def peer(connection: socket.socket) -> tuple[int, int]:
-    """The pid and the user at the other end."""
+    """Returns the pid and the uid of the process at the other end of a Unix socket."""
     pid, user, _ = struct.unpack("iII", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
     return pid, user
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 
 def create(prefix: str, sign: str) -> Path:
-    """Creates a temporary folder that this process and its forks keep locked. It also removes unlocked ones with the file
-    `sign`, left by SIGKILL.
+    """Creates a temporary folder that this process and its forks keep locked, and removes those that SIGKILL left behind,
+    known by the file `sign`.
     """
     folder = Path(tempfile.mkdtemp(prefix=prefix))
     fcntl.flock(os.open(folder, os.O_RDONLY), fcntl.LOCK_EX)

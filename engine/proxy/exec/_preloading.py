@@ -34,8 +34,8 @@ _WITHOUT_PYTHONPATH = re.compile(
 
 
 def begin(command: Sequence[str], environ: dict[bytes, bytes]) -> Path | None:
-    """Adds the preloads' variables to `environ`, and returns the folder for questions, or None. It never keeps the
-    command from starting.
+    """Adds the preloads' variables to `environ`, and returns the folder in which runs ask for stacks, or None. It never
+    keeps the command from starting.
     """
     with suppress(OSError):
         if environ.get(SWITCH.encode()) != b"0" and (preloads := _readable_preloads()):

@@ -137,7 +137,7 @@ class _Opening:
         return 0 if blocks else errno.EINPROGRESS
 
     def _connect(self, theirs: socket.socket) -> int:
-        """Begins to connect to the destination; the error if that fails at once."""
+        """Starts connecting to the destination, and returns the errno of an immediate failure, or 0."""
         attempt = self._attempt
         node = socket.socket(attempt.family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
         self._node = self._undo.enter_context(node)
@@ -215,7 +215,7 @@ def _lineage(thread: int) -> tuple[int, ...]:
 
 @contextmanager
 def _socket_of(pid: int, file: int) -> Iterator[socket.socket]:
-    """A copy of a socket of another process. Raises OSError."""
+    """Yields a duplicate of another process's socket, and closes it afterwards. Raises OSError."""
     with ExitStack() as stack:
         stack.callback(os.close, pidfd := descriptors.of_process(pid))
         stack.callback(os.close, copy := seccomp.copy_file(pidfd, file))
@@ -224,7 +224,7 @@ def _socket_of(pid: int, file: int) -> Iterator[socket.socket]:
 
 
 def _is_new(theirs: socket.socket) -> bool:
-    """Whether it is a TCP socket that is not connected, and not bound to an interface."""
+    """Returns whether the command's socket is an unconnected TCP socket that is not bound to an interface."""
     return (
         theirs.proto == socket.IPPROTO_TCP
         and theirs.family in (socket.AF_INET, socket.AF_INET6)

@@ -76,7 +76,7 @@ class Relay(Link):
     # Connections
 
     def is_cut(self, attempt: Attempt) -> bool:
-        """Whether a fault keeps the attempt from its destination."""
+        """Returns whether an active fault keeps this attempt to connect from reaching its destination."""
         opener = self._opener(attempt)
         return bool(self.up.cuts(opener) or self.up.resets(opener) or self.down.holding_handshakes(opener))
 
@@ -147,7 +147,7 @@ class Relay(Link):
         return _Selection(frozenset(order["to"]), order.get("pid", 0))
 
     def _refresh_names(self) -> None:
-        """Looks the names up again, as long as a fault or a meter needs them."""
+        """Resolves the destinations' host names again at intervals, as long as a fault or a meter needs them."""
         used = {name for each in self._selections() if isinstance(each, _Selection) for name in each.to}
         self._names = {name: addresses for name, addresses in self._names.items() if name in used}
         for name in used:

@@ -39,7 +39,7 @@ MakeLink = Callable[[Loop, seccomp.Listener, Grant | None], relay.Relay]
 
 
 def main(arguments: Sequence[str], link: MakeLink = relay.Relay) -> int:
-    """Runs the command, and ends as it has ended. `link` carries its connections."""
+    """Runs the command under the relay that `link` makes, and ends with the command's exit status or signal."""
     try:
         hosts, arguments = _trusting.split(arguments)
     except ValueError as error:

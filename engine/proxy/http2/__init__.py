@@ -19,5 +19,5 @@ def may_begin(start: bytes) -> bool:
 
 
 def answers_first(start: bytes) -> bool:
-    """Whether a node that sends before its client speaks HTTP/2: its first frame has settings, and no stream."""
+    """Returns whether a server's first bytes, sent before the client spoke, are an HTTP/2 SETTINGS frame."""
     return start[3:FRAME_HEADER] == b"\x04\0\0\0\0\0" and start[:1] == b"\0" and start[2] % 6 == 0

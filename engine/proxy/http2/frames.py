@@ -26,7 +26,7 @@ class Frame(NamedTuple):
         return self.raw[:5] + stream.to_bytes(4, "big") + self.raw[HEAD:]
 
     def ends(self) -> bool:
-        """Whether it is its sender's last frame on the stream."""
+        """Returns whether this is the sender's last frame on its stream."""
         return self.kind == RST_STREAM or (self.kind in (DATA, HEADERS) and bool(self.flags & END_STREAM))
 
 

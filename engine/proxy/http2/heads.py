@@ -39,7 +39,7 @@ class Heads:
 
 
 def begin(data: bytes) -> bool:
-    """Whether a client that sends `data` speaks HTTP/2: it has the preface, a request, or only frames of the connection."""
+    """Returns whether a client's `data` looks like HTTP/2: the preface, a request, or only connection-level frames."""
     at = 0
     while at + FRAME_HEADER <= len(data) and (head := _head(data, at)).size <= _USUAL_SIZE:
         at += FRAME_HEADER + head.size

@@ -134,7 +134,7 @@ class FrozenTable:
         return b"".join(made)
 
     def _entry(self, index: int) -> tuple[int | bytes, bytes]:
-        """A name, or its number at the client, and the value as it was encoded; b"" where the client has it."""
+        """Returns an entry's encoded name and value, or its index at the client and b"" if the client knows it."""
         if index <= STATIC:
             return index, b""
         if index - STATIC > self._added:
@@ -157,7 +157,7 @@ def _encode_integer(pattern: int, value: int, bits: int) -> bytes:
 
 
 def _read_string(block: bytes, at: int) -> tuple[bytes, int]:
-    """The string at `at` as it is encoded, with its length, and its end."""
+    """Returns the still encoded HPACK string at `at`, including its length prefix, and the offset after it."""
     size, used = decode_integer(block[at : at + 8], 7)
     return block[at : at + used + size], at + used + size
 

@@ -214,7 +214,7 @@ class Session:
             self._streams.end(stream, "client", True)
 
     def stop_losing(self, by: str) -> None:
-        """Resets the streams whose clients still wait for what `by` has dropped."""
+        """Stops dropping answers for the toxic `by`, and resets the streams that have already missed a frame."""
         waiting = self._answers.waiting if self._answers else {}
         for stream, lost in list(waiting.items()):
             if lost.by == by and stream in waiting:
@@ -237,7 +237,7 @@ class Session:
         return b""
 
     def _drop_held(self, stream: int) -> bytes:
-        """Drops what is held of the stream."""
+        """Discards the frames that are held back for the stream, and returns b""."""
         held = self._held.pop(stream, None)
         if held is not None:
             held.timer.cancel()
@@ -282,7 +282,7 @@ class Session:
             return b""
 
     def between(self) -> bool:
-        """Whether frames can be inserted now: not within the node's list of headers."""
+        """Returns whether the proxy may insert frames now, which it can't in the middle of the node's headers."""
         return self._whole
 
     def unparsed(self) -> tuple[bytes, bytes] | None:

@@ -39,7 +39,7 @@ class Streams:
         return self._next - 2
 
     def at_node(self, stream: int) -> int | None:
-        """The number at the node; None if the node does not know the stream."""
+        """Returns the node's number for the client's `stream`, or None if the node doesn't know it."""
         return stream if stream <= self.base else self._at_node.get(stream)
 
     def at_client(self, stream: int) -> int:

@@ -27,7 +27,7 @@ def of_http2(status: int, request: Fields, retry_after: int = 0) -> tuple[Fields
 
 
 def status_for(status: int, request: bytes | Fields) -> int:
-    """The status that the caller gets where `status` is asked for."""
+    """Returns the status to send for the wanted `status`. Some known APIs throttle with another one than 429."""
     provider = _provider(request) if status == HTTPStatus.TOO_MANY_REQUESTS else None
     return provider.throttles_with if provider else status
 

@@ -23,7 +23,7 @@ class StagedFlow(AnyFlow, Protocol):
 
 
 def refit(flow: StagedFlow) -> None:
-    """Removes stages without a toxic, which release what they hold, and adds those of new toxics."""
+    """Rebuilds the flow's stages to match its side's current toxics. A removed stage passes on what it holds."""
     flow.version = flow.side.version
     old = {stage.toxic: stage for stage in flow.chain}
     wanted = [toxic for toxic in flow.side.toxics if toxic in old or _applies(flow, toxic)]
@@ -48,7 +48,7 @@ def refit(flow: StagedFlow) -> None:
 
 
 def insert(flow: StagedFlow, stage: Stage) -> None:
-    """Adds a fixed stage, before those of the same `place`."""
+    """Adds a stage that belongs to the connection and to no toxic, before the others of the same `place`."""
     flow.stop_splicing()
     _link_stages(flow, [stage, *flow.chain])
 

@@ -98,7 +98,7 @@ class Connection:
         return self.loop.watch(node.fileno(), self._on_connect_result)
 
     def adopt(self, node: socket.socket) -> None:
-        """Goes on with a socket that is connected to the node already."""
+        """Uses a socket that is already connected to the node, instead of opening one."""
         self.node = node
         self.loop.watch(node.fileno(), self._on_connect_result)
 

@@ -72,13 +72,13 @@ class Flow:
 
     @property
     def is_cut_off(self) -> bool:
-        """Whether a stage has ended it."""
+        """Returns whether a toxic has ended this flow before its source did."""
         return self._early
 
     # Events of the sockets
 
     def listener(self, other: "Flow") -> Callable[[int], None]:
-        """The handler of events on the source, from which this flow reads and to which `other` writes.
+        """Returns the event handler for the source socket, which this flow reads and the flow `other` writes to.
 
         It handles the most frequent case itself: a small message, and no toxics.
         """
@@ -359,7 +359,7 @@ class Flow:
 
 
 def peek(source: socket.socket | None, size: int) -> bytes:
-    """Up to `size` received bytes, which stay in the socket; none after its end or an error."""
+    """Returns up to `size` received bytes without taking them out of the socket, or b"" after its end or an error."""
     try:
         return source.recv(size, socket.MSG_PEEK) if source is not None else b""
     except OSError:

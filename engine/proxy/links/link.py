@@ -71,7 +71,7 @@ class Link:
         return listen_on(self.listen)
 
     def listens_on(self, address: str) -> bool:
-        """Whether `address` is the one on which it listens, or was asked to."""
+        """Returns whether the link listens on `address`, or was asked to, as with port 0."""
         return address in (self.listen, self._requested)
 
     def stop(self) -> None:
@@ -245,7 +245,7 @@ class Link:
         return frozenset(order["openers"])
 
     def _selections(self) -> list[Container[str | None] | None]:
-        """The openers of each toxic and measurement."""
+        """Returns for each toxic and measurement the openers whose connections it applies to. None means all."""
         return [*(t.openers for t in self.toxics()), *(m.openers for m in self.measurements.values())]
 
     def _find_openers(self, connections: Iterable[AnyConnection]) -> None:
@@ -263,7 +263,7 @@ class Link:
             connection.opener, connection.pid = owner
 
     def measure(self, mark: str, openers: Container[str | None] | None) -> Measurement:
-        """Begins or goes on to measure the calls of `openers`, or of all; also on open connections."""
+        """Starts or continues measuring the calls of `openers`, or of all for None, also on open connections."""
         measurement = self.measurements.setdefault(mark, Measurement())
         measurement.openers = openers
         if openers is not None:

@@ -60,7 +60,7 @@ def _listen(listener: socket.socket, name: tuple[object, ...]) -> socket.socket:
 
 
 def name_of(listener: socket.socket) -> str:
-    """The "host:port" on which it listens."""
+    """Returns the "host:port" on which the socket listens."""
     host, port = listener.getsockname()[:2]
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 

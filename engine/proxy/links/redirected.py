@@ -155,10 +155,10 @@ class _Redirect:
 
 
 def rules(port: int, proxy_port: int, *, if_listening: bool = False, forwarded: bool = False) -> str:
-    """The body of the nftables table that redirects what others send to `port`.
+    """Returns the body of the nftables table that redirects other hosts' connections to `port`.
 
-    With `if_listening`, connections are refused as usual while nothing listens on `port`. With `forwarded`,
-    so are those on the loopback device, except the proxy's own: a rootless container does not know the host's root.
+    With `if_listening`, they are refused as usual while nothing listens there. With `forwarded`, loopback connections are
+    redirected too, except the proxy's own: a rootless container does not know the host's root.
     """
     outside = f'iifname != "lo" {nft.LEASED}'
     listens = "socket transparent { 0, 1 } " if if_listening else ""  # matches wherever there is a socket

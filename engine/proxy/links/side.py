@@ -41,7 +41,7 @@ class Side:
         return [t for t in self.toxics if t.type == "cut" and t.toxicity >= 1 and t.applies_to(opener)]
 
     def resets(self, opener: str | None) -> list[Toxic]:
-        """The toxics of faults that reset all connections of `opener`. Those of the API act as Toxiproxy's do."""
+        """Returns the faults' toxics that reset all connections of `opener`. The API's act as in Toxiproxy instead."""
         return [t for t in self.toxics if t.type == "reset_peer" and t.mark and t.applies_to(opener)]
 
     @property

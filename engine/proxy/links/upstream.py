@@ -41,7 +41,7 @@ class Resolver:
 
 
 def look_up(address: str, flags: int = 0) -> list[Address]:
-    """The addresses of "host:port", IPv4 first; none where one may not be reached. An empty host is this one."""
+    """Resolves "host:port", IPv4 first, or returns [] if that fails or is forbidden. No host means localhost."""
     try:
         host, port = split(address)
         records = socket.getaddrinfo(host or "localhost", port, type=socket.SOCK_STREAM, flags=flags)

@@ -45,7 +45,7 @@ class Calls:
 
     @property
     def is_known(self) -> bool:
-        """Whether the protocol is HTTP/1, Redis or TLS."""
+        """Returns whether the connection's protocol was recognized as HTTP/1, Redis or TLS."""
         return self._reader is not None or self.tls is not None
 
     def sent(self, data: bytes, now: int) -> list[Head]:
@@ -102,7 +102,7 @@ class Calls:
 
 
 def _is_setup(data: bytes) -> bool:
-    """Whether it belongs to a login or a farewell of PostgreSQL or MySQL."""
+    """Returns whether a client's data belongs to a login or a logout of PostgreSQL or MySQL."""
     size = len(data)
     if int.from_bytes(data[:4], "big") == size:
         return bool(_POSTGRES_START.match(data))

@@ -20,7 +20,7 @@ class Measurement:
         return self.openers is None or opener in self.openers
 
     def follow(self, connection: AnyConnection, *, midstream: bool) -> None:
-        """Taps the connection, unless it is measured already or has another opener."""
+        """Starts measuring the connection's calls, unless that has begun already or its opener is not covered."""
         if not isinstance(connection, Connection) or not self.covers(connection.opener):
             return
         tap = connection.tap or Tap(connection)

@@ -64,7 +64,7 @@ class Reading(TypedDict):
 
 
 def as_died(last: Json) -> Json:
-    """Returns the reading that follows the last one of a meter that has ended together with its caller."""
+    """Returns a final reading for a meter that ended with its caller, in which the waiting calls count as DIED."""
     ended, waiting = array("q", b64decode(last["ended"])), array("q", b64decode(last["waiting"]))
     for i in range(FIELDS - 1, len(waiting), FIELDS):
         waiting[i] = waiting[i] if waiting[i] == Outcome.UNTIMED else Outcome.DIED
@@ -179,12 +179,12 @@ class Conversation:
 
     @property
     def waiting_since(self) -> int:
-        """0 if the caller does not wait."""
+        """Returns the monotonic ns since which the caller has waited, or 0 if it doesn't wait."""
         return next(iter(self._waiting.values()), self._since if self._sets_up else 0)
 
     @property
     def is_fresh(self) -> bool:
-        """Whether the connection has had no call yet."""
+        """Returns whether the connection has had no call yet."""
         return self._fresh
 
     def withdraw(self) -> None:

@@ -33,7 +33,7 @@ def owners_of_connections(accepted: Sequence[socket.socket], members: Members) -
 
 
 def owners(inodes: Sequence[int], members: Members) -> list[tuple[str, int]]:
-    """For each socket the member and the pid that have it open, or else NOBODY and 0."""
+    """Returns for each socket's inode the member and the pid that have it open, or else NOBODY and 0."""
     wanted = {f"socket:[{inode}]" for inode in inodes if inode}
     names: dict[str, tuple[str, int]] = {}  # by the socket
     for name, processes in members.items():

@@ -26,7 +26,7 @@ class Records:
         return bool(_RECORD.match(data))
 
     def sent(self, data: bytes) -> bool:
-        """Whether a record of the application begins in this data of the caller."""
+        """Reads TLS records from the caller, and returns whether one with application data begins in `data`."""
         data, at, found = self._rest + data, self._left, False
         while at + HEAD <= len(data):
             size = int.from_bytes(data[at + 3 : at + HEAD], "big")

@@ -70,7 +70,7 @@ class HalfOpen:
                         self._packets.reset(segment)
 
     def take(self, *, everything: bool = False) -> list[Packet]:
-        """Returns the packets of the disturbances that have ended. They still need a verdict."""
+        """Returns and forgets the held packets of the disturbances that have ended, to be accepted or dropped."""
         self._poll()
         over = [call for call, dead in self._dead.items() if everything or dead.mark not in self._active]
         return [packet for call in over for packet, _ in self._dead.pop(call).kept]

@@ -39,7 +39,7 @@ class Hanging:
 
     @property
     def awaits_call(self) -> bool:
-        """Whether a hang of one call has not found it yet."""
+        """Returns whether a hang that is meant for only one call has not hit any yet."""
         return any(each.how.get("first_only") and not each.hits for each in self._active.values())
 
     def take(self) -> list[Packet]:

@@ -45,7 +45,7 @@ class Caller:
         return _find_holders(self._family(), inodes)
 
     def is_other_leg(self, user: int | None) -> bool:
-        """Whether a socket of this user, which no process of the node holds, is on the other side of a mesh proxy.
+        """Returns whether a socket of this uid is on the far side of a mesh proxy, as seen from the node.
 
         The proxy repeats each call of the application. A fault on both legs would hit twice, and a link would loop.
         """
@@ -69,9 +69,9 @@ class Caller:
             yield from newcomers.started_since(self._origin, self._began)
 
     def matches(self) -> list[str]:
-        """Matches of nftables by user and control group: a packet that fits none of them is not the node's.
+        """Returns nftables matches for the node's users and control groups, so that the kernel skips others' packets.
 
-        They are the kernel's share of the selection. Control groups of v1 give it nothing to select by.
+        Control groups of v1 can't be matched.
         """
         # A unit or a container gets a new control group at each start, and may call before it is found.
         if self._origin and re.search(r"(?m)^0::.*(\.service$|docker|libpod)", self._origin["groups"]):

@@ -24,7 +24,7 @@ class Stream:
         self._next: int | None = None  # the sequence number after all that was seen
 
     def advance(self, segment: Segment) -> int:
-        """How many bytes the stream has grown by: 0 for a retransmission, more than the segment's after a gap."""
+        """Notes a segment, and returns by how many bytes the stream grew: 0 for a retransmission, extra after a gap."""
         end = (segment.sequence + segment.size) % SEQUENCE
         grown = segment.size if self._next is None else (end - self._next) % SEQUENCE
         if not segment.size or grown > SEQUENCE // 2:
@@ -103,7 +103,7 @@ class Calls:
             self._poll_later(call)
 
     def exists(self, call: Call) -> bool:
-        """Whether the kernel may still send packets of it. Notes if the caller has closed it."""
+        """Returns whether the kernel still has the call's socket, and notes if the caller has closed it."""
         found = self.sockets.find(call.ends) if self.all.get(call.ends) is call else None
         if not (found and found.state in tcp_sockets.OPEN and found.inode == call.inode):
             self._catch_up()  # the other side may have ended it
@@ -111,7 +111,7 @@ class Calls:
         return found is not None and found.state != tcp_sockets.TIME_WAIT and found.inode in (0, call.inode)
 
     def sweep(self) -> list[Ends]:
-        """Forgets connections that have ended, and returns them."""
+        """Forgets the connections that have ended, and returns their addresses."""
         calls = list(self.all.values())
         ended = []
         for call in (*calls[:SWEEP], *(call for call in calls[SWEEP:] if call.closed)):

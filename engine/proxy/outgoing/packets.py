@@ -66,7 +66,7 @@ class Disturbance:
         return max(0.0, draw(delay, jitter)) if jitter else delay
 
     def picks(self, key: str) -> bool:
-        """Whether this packet is among the share of them that `how` has at `key`; counts it if so."""
+        """Decides at random whether the effect `key`, such as `reorder`, hits a packet, and counts the hit."""
         share = self.how.get(key, 0.0)
         picked = isinstance(share, float | int) and random.random() < share
         self.hits += picked
@@ -143,12 +143,12 @@ class Packets:
             self._to_caller.send(segments.make(call.ends.reversed(), ACK))
 
     def replace(self, packet: Packet, forged: bytes) -> None:
-        """Gives the caller another packet than the one that has arrived."""
+        """Drops a packet that has arrived, and gives the caller the `forged` one instead."""
         self._queue.drop(packet)
         self._to_caller.send(forged)
 
     def reset(self, segment: Segment) -> None:
-        """Resets both ends of the connection on which the caller has sent this."""
+        """Resets both ends of the connection on which the caller has sent `segment`."""
         self._to_caller.send(segments.reset_for(segment))
         if segment.flags & ACK:
             self.held.sender.send(segments.make(segment.ends, RST, segment.sequence))

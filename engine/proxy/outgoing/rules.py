@@ -26,7 +26,7 @@ def rank(mark: str) -> int:
 
 
 def call_packet_mark(mark: str) -> int:
-    """The packet mark that says "a call of the node". It is removed at once, and uses no bit of common network plug-ins."""
+    """Returns the packet mark for the node's calls. It is removed at once, and uses no bit of common network plug-ins."""
     return 0x40 | zlib.crc32(mark.encode()) // held.RANKS % 0x40
 
 
@@ -94,7 +94,7 @@ def _key(ip: str, far: str, near: str) -> str:
 
 
 def _rules_for_calls(far: str, near: str, action: str, only: str = "") -> list[str]:
-    """Rules for the packets of the node's calls; `far` is the end at which the destination is, s or d."""
+    """Returns rules that apply `action` to the node's calls. `far` is "s" or "d": the header field with the destination."""
     return [f"{only} {_key(ip, far, near)} @calls{v} {nft.LEASED} {action}".strip() for ip, v in _FAMILIES]
 
 

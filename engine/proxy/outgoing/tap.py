@@ -70,7 +70,7 @@ class Tap:
             self._session.order(rules.callers(self._mark, []))
 
     def adopt(self) -> list[Call]:
-        """Follows the node's calls that are open already; returns the new ones."""
+        """Starts following the node's connections that are already open, and returns those that are new to it."""
         self._read_queue(MAX_BACKLOG)
         unknown = {
             found.inode: ends
@@ -180,7 +180,7 @@ class Tap:
         self._session.order(rules.elements(self._mark, "add", [segment.ends]))
 
     def _is_call(self, segment: Segment) -> bool:
-        """Whether this first packet opens a call of the node to the destination, which is followed from then on."""
+        """Returns whether this SYN opens a call of the node to the destination, and if so starts following it."""
         ends = segment.ends
         if not self._to.has(*ends[2:]):
             self._read_log(MAX_BACKLOG)  # it may hold the answer of a name server

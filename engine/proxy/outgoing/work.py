@@ -84,7 +84,7 @@ class Work:
         self._update()
 
     def adopt(self, *, reset: bool = False) -> None:
-        """Follows the calls that are open. With `reset`, they are opened again, through the link."""
+        """Starts following the node's open calls. With `reset`, it resets them, so that they reconnect through the link."""
         for call in self.tap.adopt() if self.tap else ():
             if reset and self._link:
                 self._reset_call(call)

@@ -177,7 +177,7 @@ class _Delay:
             self._session.order(nft.renewal_command(self._mark, LEASE))
 
     def stop(self) -> None:
-        """Passes on what is held: it would be lost with this process."""
+        """Stops disturbing and passes on all held packets, which would be lost with this process."""
         self._active = False
         self._held.release()  # first, so that no later packet overtakes them
         self.queue.detach(self._mark)

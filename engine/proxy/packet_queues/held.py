@@ -64,7 +64,7 @@ class Held:
 
 
 def output_chains(rank: int, rules: list[str]) -> list[str]:
-    """The nftables chains in which `rules` queue packets that leave.
+    """Returns the nftables chains in which `rules` queue outgoing packets.
 
     A packet meets the rules of several processes in the order of their ranks, and those of each process once.
     """

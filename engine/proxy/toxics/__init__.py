@@ -44,7 +44,7 @@ class Stage:
 
     @classmethod
     def reads_requests(cls, attributes: Attributes) -> bool:
-        """Whether HTTPS is decrypted for it, where a person has allowed that."""
+        """Returns whether this toxic needs the plain requests, so that HTTPS is decrypted if the user allowed that."""
         return False
 
     def start(self, before: "Stage | None") -> None:
@@ -64,14 +64,14 @@ class Stage:
         self.next.end()
 
     def waits(self) -> None:
-        """Does nothing here. It is called when something happens at the source of a flow that is held."""
+        """Is called when the source socket of a held flow has an event. Only subclasses act on it."""
 
     def release(self) -> None:
         """Passes on at once what the stage holds, when it leaves the chain."""
         self.stop()
 
     def stop(self) -> None:
-        """Ends its timers, and drops what it holds."""
+        """Cancels the stage's timers, and drops the data that it holds."""
 
 
 Kind = type[Stage]
@@ -98,7 +98,7 @@ class Toxic:
     shared: object = None  # what its stages keep across connections
 
     def applies_to(self, opener: str | None) -> bool:
-        """Whether it applies to connections of `opener`."""
+        """Returns whether the toxic applies to the connections that `opener` has opened."""
         return self.openers is None or opener in self.openers
 
 

@@ -60,7 +60,7 @@ class HalfOpen(cut.Cut):
         return super().end() if self.holds else self.next.end()
 
     def release(self) -> None:
-        """Resets a connection with lost data: its next retransmission may be as far away as the fault was long."""
+        """Passes on the held data, or resets a connection whose client lost data: TCP may resend that much later."""
         if caller := self._caller:
             self._poll(caller)
             if caller.silence["writes"] or caller.silence["closed"]:

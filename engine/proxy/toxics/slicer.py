@@ -26,7 +26,7 @@ class Slicer(QueueStage):
             start = end
 
     def _size(self) -> int:
-        """The size of the next piece; 0 is all the data."""
+        """Returns a random size for the next piece, or 0 if the data is not to be split."""
         attributes = self.toxic.attributes
         average, variation = int(attributes["average_size"]), max(0, int(attributes["size_variation"]))
         if average <= 0 or self.flow.datagrams:

@@ -86,7 +86,7 @@ def _attributes(kind: Kind, fields: Json, defaults: Attributes) -> Attributes:
 
 
 def _until(fields: Json, default: float | None) -> float | None:
-    """When the toxic ends, which Toxiproxy does not have: `lease` in milliseconds, or `until` in epoch seconds."""
+    """Returns the toxic's end in epoch seconds, from `lease` (ms) or `until`. Toxiproxy has neither field."""
     if fields.get("lease") is not None:
         return time.time() + float(field(fields, "lease", 0.0)) / 1000
     if fields.get("until") is not None:

@@ -51,7 +51,7 @@ def write(hosts: Sequence[str], folder: Path, caller: Caller) -> Grant:
 
 
 def add_overriding(folder: Path, caller: Caller) -> None:
-    """Adds the variables without which requests and boto3 don't trust the CA, where Python gets no preload."""
+    """Sets the CA variables that requests and boto3 read, for a caller whose Python gets no preload."""
     for name, fallback in ((CURL, FILE), (REQUESTS, CURL), (AWS, REQUESTS)):
         if not caller.environ.get(name):
             own = certificates.in_file(path := caller.changed.get(fallback, "")) or certificates.in_folder(
@@ -64,7 +64,7 @@ def add_overriding(folder: Path, caller: Caller) -> None:
 
 
 def _defaults(environ: Mapping[str, str]) -> dict[str, list[str]]:
-    """What the clients of each variable trust while it is unset."""
+    """Returns, for each CA variable, the certificates that its clients trust while it is unset."""
     usual = certificates.default_roots()
 
     def in_folders(name: str) -> list[str]:

@@ -55,6 +55,6 @@ def _without_mac(store: bytes) -> bytes:
 
 
 def _value(der: bytes, at: int) -> tuple[int, int]:
-    """Where the value of the element at `at` begins and ends. It must have 128 bytes or more."""
+    """Returns the start and end of the value of the DER element at `at`, which must have 128 bytes or more."""
     start = at + 2 + (der[at + 1] & 0x7F)
     return start, start + int.from_bytes(der[at + 2 : start], "big")

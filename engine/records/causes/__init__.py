@@ -99,5 +99,4 @@ def subject_of(text: str) -> str:
 
 
 def with_same_cause(old: str, text: str) -> Reason:
-    """Returns `text` with the cause of `old`."""
     return Reason(text, cause_of(old), subject_of(old))

@@ -11,9 +11,7 @@ SHARE = 0.2  # of the silence, between two checks; twice that of journeys, since
 def brake_for(
     probe: Probe, every: float, timeout: float, on_blind_spot: Callable[[int, int], None] | None = None
 ) -> Brake:
-    """Returns the brake that holds a probe's checks back at a silent node. An interval below the usual one asks for
-    precision, so the brake is softer by the same factor.
-    """
+    """Returns the brake that spaces out a probe's checks while a node is silent. Frequent probes are held less."""
     leaves_work = probe.connects and probe._leaves_work
     share = SHARE * min(every / Probe.usual_every, 1.0) if leaves_work else 0.0
     return Brake(timeout, share, on_blind_spot)

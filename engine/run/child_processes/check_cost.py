@@ -47,8 +47,9 @@ class ExpensiveCheck:
 
 
 def find_expensive_checks(experiment: Experiment, services: Sequence[Target]) -> list[ExpensiveCheck]:
-    """Measures the HTTP checks, and returns those to slow down or warn of. `services` begin with the target. An
-    experiment with `pace` has chosen its intervals by their cost already.
+    """Times the HTTP checks, and returns those to slow down or warn of. `services` begin with the target.
+
+    An experiment with `pace` has already chosen its intervals by their cost.
     """
     states = [] if experiment.pace else [state for state in experiment.steady_state if state.kind == "http"]
     by_name = {service.name: service for service in services} | {"": services[0]}
@@ -73,7 +74,7 @@ def slow_down_checks(experiment: Experiment, checks: Sequence[ExpensiveCheck]) -
 
 
 def _affordable_interval(experiment: Experiment, state: SteadyState, cost: float) -> float:
-    """Returns a longer interval that keeps enough checks for a verdict. One below the default is deliberate, and stays."""
+    """Returns a longer check interval that still allows a verdict. An interval below the default is kept."""
     if state.every < state.probe.usual_every:
         return state.every
     faults = (length for step in experiment.faults for _, length in step.windows(random.Random(0)))

@@ -83,7 +83,7 @@ class FirstPasses:
                 del effect.state["requires"]
 
     async def _heal_pools(self, track: Track, slots: asyncio.Semaphore) -> None:
-        """Lets all users send passes until none fails any more, if passes have failed on connections that were reset."""
+        """Sends passes until they stop failing on pooled connections that chaosboard has reset."""
         good, users = 0, track.player.users
         while self._healing.needs_more(good):
             failed = self._healing.failed

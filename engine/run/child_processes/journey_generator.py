@@ -383,7 +383,7 @@ class JourneyGenerator:
             await self._wait_for(self._loop.create_task(self._resend()))
 
     async def _prepare_later_look(self) -> None:
-        """If test IDs are missing, it notes whether a queue still holds jobs, and saves what a later look needs."""
+        """If test IDs are missing, notes whether a queue still holds jobs, and saves what a later check needs."""
         lacking = [
             watch
             for track in self._tracks

@@ -22,14 +22,14 @@ FIRST_PASSES = 10  # in a row, for which the start leaves time
 
 
 def _counts_calls(experiment: Experiment) -> bool:
-    """Returns whether the run counts the application's calls, to which the requests of a data check would add some."""
+    """Returns whether the run counts the application's calls, which a data check's requests would distort."""
     awaits_recovery = any(step.until and step.until.recovered for step in experiment.faults)
     is_assessing_calls = experiment.pace and not awaits_recovery
     return bool(is_assessing_calls or experiment.expect.calls_per_pass or experiment.expect.call_factor)
 
 
 def time_for_redelivery(experiment: Experiment, services: Sequence[Target]) -> float:
-    """Returns the experiment's wait for redelivery, or else what stock consumers need with the run's brokers."""
+    """Returns the seconds to wait for redelivered messages: the experiment's, or else the brokers' default."""
     return experiment.recovery.redelivery or max(
         kinds.facts_of(service.kind).redelivery for service in services
     )
@@ -125,7 +125,7 @@ class JourneyProcess:
             _tell(self._child, {"faults_begin": True})
 
     def ask(self, order: SweepOrder, seconds: float, meanwhile: Callable[[], None]) -> None:
-        """Gives an order about single calls, and waits until the child is through with it. Raises EngineError."""
+        """Sends the child an order about failing single calls, and waits until it is done. Raises EngineError."""
         if self._child:
             _tell(self._child, {"each_call": order})
             self._child.wait_for("through", seconds, meanwhile)
@@ -135,7 +135,7 @@ class JourneyProcess:
             _tell(self._child, {"stop_sweep": reason})
 
     def _patience(self, passes: int) -> float:
-        """Returns the seconds that so many passes and the readings of the effects can take."""
+        """Returns the seconds to allow for this many passes and for reading the effects."""
         within = max((e.patience for journey in self._journeys for e in journey.effects), default=0.0)
         longest = max(journey.longest_pass for journey in self._journeys)
         return START_TIMEOUT + passes * longest + within + 2 * (LATE_READINGS + 1) * READ_TIMEOUT
@@ -159,7 +159,7 @@ class JourneyProcess:
                 _tell(self._child, {"faults_changed": list(times)})
 
     def be_patient(self, *, on: bool) -> None:
-        """Lets requests stay open beyond their timeout, unless a journey can abort the run: it would fail late."""
+        """Sets whether requests may outlast their timeout. It does nothing if a journey can abort the run."""
         if self._child and self._may_wait and on != self._is_patient:
             self._is_patient = on
             _tell(self._child, {"patient": on})
@@ -169,12 +169,12 @@ class JourneyProcess:
             _tell(self._child, {"paused": on})
 
     def burst(self, kind: str) -> None:
-        """Starts a burst of that kind, or ends it with ""."""
+        """Starts a burst of extra `jobs` or `requests`. An empty `kind` ends the burst."""
         if self._child:
             _tell(self._child, {"burst": kind})
 
     def close_loop(self, passes: int, *, may_fail: bool = False) -> None:
-        """Sends that many passes of each journey in a closed loop, or ends the loop with 0."""
+        """Has this many passes of each journey sent back to back. With 0, it stops that."""
         if self._child:
             _tell(self._child, {"closed_loop": {"passes": passes, "may_fail": may_fail}})
 
@@ -201,7 +201,7 @@ class JourneyProcess:
             _tell(self._child, {"rolled_back": rolled_back, "redelivery": self._redelivery})
 
     def end(self, in_a_hurry: Callable[[], bool]) -> list[str]:
-        """Waits for the effects, which is cut short as soon as the run is `in_a_hurry`. Returns errors in words."""
+        """Waits for the effects to be read, only briefly if `in_a_hurry`, and ends the child. Returns its errors."""
         if self._waiting:
             self._waiting.discard()
             self.secrets.close()

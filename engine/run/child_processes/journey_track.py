@@ -62,7 +62,7 @@ class Track:
         return self._latest
 
     def follow_effects(self, *, with_requests: bool) -> None:
-        """Starts to time the arrivals. Unless `with_requests`, it leaves out the effects that ask the application."""
+        """Starts timing when each effect's data arrives. Effects read by request need `with_requests`."""
         journey = self.player.journey
         self._following = [
             asyncio.create_task(

@@ -129,7 +129,7 @@ class PatientClient(ReconnectingClient):
         return self._session
 
     def stop(self) -> None:
-        """Stops the client, and gives its open call the workload's timeout from the last acknowledgment."""
+        """Stops the client. Its open call times out one workload timeout after the last acknowledgment."""
         super().stop()
         if self._session:
             self._session.give_up_after(self.load.workload.timeout - (now_ns() - self.acknowledged_at) / NS)

@@ -190,7 +190,7 @@ class LoadGenerator:
         self._note_data_place()
 
     def _note_data_place(self) -> None:
-        """Notes where the workload's data is and how to remove it, in case it stays behind."""
+        """Notes where the workload's data is and how to remove it, in case the cleanup fails."""
         name, command = self.dataset.data_place()
         has_record = bool(self.leftovers and self.leftovers.has_record)
         self._notes.add({"name": name, "command": command, "has_record": has_record})

@@ -151,7 +151,7 @@ class Child:
         self._send_line("stop")
 
     def stop(self, seconds: float, meanwhile: Callable[[], None] = lambda: None) -> None:
-        """Waits for "done" after `ask_to_stop`; ends the process in any case."""
+        """Waits for the child to say "done" after `ask_to_stop`, and ends the process in any case."""
         try:
             self.wait_for("done", seconds, meanwhile)
         finally:

@@ -86,7 +86,7 @@ class ParentPipe:
 
 
 def give_up(name: str, error: EngineError) -> NoReturn:
-    """Ends this child with its reason. The status tells the parent whether something was only too slow."""
+    """Prints the error and exits this child process. Status EX_TEMPFAIL tells the parent of a timeout."""
     if not isinstance(error, TimedOut):
         sys.exit(f"{name}: {error}")
     print(f"{name}: {error.message}\n{error.remedy}", file=sys.stderr)

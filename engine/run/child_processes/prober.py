@@ -116,7 +116,10 @@ class Prober:
             self._schedules.append((self.balance.tick, round(BALANCE_INTERVAL * NS), 0.0))
 
     def _as_checked(self, node: Node, service: Target) -> Node:
-        """Names a balancer at the target's entry address like that entry, so that its check leaves a former leader."""
+        """Returns the node to check. A balancer at the target's entry address gets that entry's name.
+
+        Its checks then drop their connections to a former leader, as those of the entry do.
+        """
         entry = self.target.entry_node
         is_balancer = (
             entry
@@ -126,7 +129,7 @@ class Prober:
         return replace(node, name=entry.name) if entry and is_balancer else node
 
     def _start_checks(self, lanes: list[Lane], scheduled: int) -> None:
-        """Starts a check on each lane, unless it was due in a stall: those would be left out, and arrive all at once."""
+        """Starts a check on each lane, unless checks are paused or this process stalled past their time."""
         is_stale = now_ns() - scheduled > self.max_stall * NS
         for lane in () if self._is_paused or is_stale else lanes:
             lane.fire(scheduled)
@@ -207,7 +210,7 @@ class Prober:
         return min([*open_since, *(ticker.next for ticker in self.tickers)])
 
     def _leave_out_stall(self, since: int) -> int:
-        """Returns the time. If this process has stalled `since` then, it drops the open checks and records the stall."""
+        """Drops the open checks and records a stall if `since` is too long ago. Returns the time in monotonic ns."""
         until = now_ns()
         if until - since > self.max_stall * NS:
             self.writer.forget(since)

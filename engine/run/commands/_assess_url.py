@@ -37,7 +37,7 @@ def without_password(source: object) -> str:
 
 
 def file_of(url: str, state: Path) -> Path:
-    """Returns the file that keeps a cluster's nodes for --resume. Another login or other options share it."""
+    """Returns the file that keeps a cluster's nodes for --resume. The URL's login and options don't matter."""
     try:
         cluster = urls.cluster_of(url)
     except ValueError as error:
@@ -49,8 +49,9 @@ def file_of(url: str, state: Path) -> Path:
 def discover_document(
     url: str, file: Path, *, is_resumed: bool, ssh: SshOption | None = None, options: Sequence[str] = ()
 ) -> Json:
-    """Discovers the cluster at the URL, and returns what a file for `assess` would have. Raises BadInput, or Refused with
-    a command that has the `options`.
+    """Discovers the cluster at the URL, and returns it as an application file's data. Raises BadInput or Refused.
+
+    `options` are added to the command that a refusal suggests.
     """
     if is_resumed:  # a node may be down now, and a search would miss it
         if not (stored := files.read(file)):

@@ -17,9 +17,7 @@ def refuse_unknown_journeys(file: Experiment, plan: Plan) -> None:
 
 
 def add_abort_conditions(experiment: Experiment, step: Step, file: Experiment) -> Experiment:
-    """Copies the file's abort conditions and their probes into the experiment. A repair gets none, since it begins on a
-    broken application.
-    """
+    """Copies the file's abort conditions and their probes into the experiment, unless the step is a repair."""
     if not step.questions:
         return experiment
     states, conditions = list(experiment.steady_state), []

@@ -171,7 +171,7 @@ def _print_report(report: Report, arguments: Any) -> None:
 
 
 def print_ending(arguments: Any, *, is_done: bool) -> None:
-    """Says how to go on, or how to see the rest without another run."""
+    """Prints how to resume the assessment, or how to see its details without another run."""
     if not is_done:
         given = [flag for flag in _OF_PLAN if getattr(arguments, flag[2:].replace("-", "_"), None)]
         given += ["--version"] if arguments.target_version else []
@@ -459,7 +459,7 @@ class _Keeper(loop.Keeper):
         )
 
     def _refuse_new_risks(self, step: Step) -> None:
-        """Checks the whole plan before its first fault. A store may be down until then, and give no evidence."""
+        """Raises NeedsConsent if the resumed plan now risks existing data. Stores are asked before the first fault."""
         services, record = self.described.found().services, Record(self.plan, self.journal.tries)
         if step.is_experiment:  # a user has chosen its faults
             return

@@ -168,7 +168,7 @@ class Described:
         raise Refused(f"The file no longer describes {name}.", "Assess again without --resume.")
 
     def found(self) -> "Described":
-        """Returns a copy with the nodes that selectors find, and their zones. A service without any is not tested."""
+        """Returns a copy whose services have the nodes that their selectors find now, with their zones."""
         return replace(self, services=tuple(self._add_zones(_with_nodes(each)) for each in self.services))
 
     def _add_zones(self, service: Target) -> Target:
@@ -218,7 +218,7 @@ def prepare_services(services: Sequence[Target], *, links_only: bool) -> Iterato
 
 
 def start_commands(services: Sequence[Target]) -> None:
-    """Starts the nodes with a `command` again that have exited, within `prepare_services`. Raises EngineError."""
+    """Restarts exited nodes that have a `command`. Call it within `prepare_services`. Raises EngineError."""
     for service in services:
         own = [(node, driver) for node in service.nodes if (driver := drivers.control(node))]
         if [node for node, driver in own if driver.starts() and driver.prepare(node)]:
@@ -242,7 +242,7 @@ class Journal:
     """
 
     def __init__(self, state: Path, file: Path, *, apart: bool = False, name: str = "") -> None:
-        """`name` is what messages call the file."""
+        """Locks the file's journal, or raises Refused if it is in use. `name` stands for the file in messages."""
         self._file = name or file
         self._folder = state / "assessments" / hashlib.sha256(bytes(file.resolve())).hexdigest()[:16]
         self._folder.mkdir(parents=True, exist_ok=True)

@@ -116,7 +116,7 @@ def _print_restarts(plan: Plan) -> None:
 
 
 def time_left(plan: Plan, tries: Sequence[Try], step: Step) -> float:
-    """Returns the expected seconds left before the run of `step`, which may repeat one that has its answer."""
+    """Estimates the seconds that the assessment still needs, including the run of `step` that starts now."""
     states, record = course.progress(plan, tries), Record(plan, tries)
     paced = record.pacing.plan
     parts = (
@@ -147,7 +147,7 @@ def print_start(plan: Plan, tries: Sequence[Try], step: Step, why: str, *, verbo
 
 
 def _step_counter(plan: Plan, tries: Sequence[Try], step: Step, *, is_listed: bool) -> str:
-    """Returns `[2/7] `: the step's number in the printed plan, or else how many have begun, as their order differs."""
+    """Returns a prefix such as `[2/7] `: the step's number if `is_listed`, or else the count of begun steps."""
     wholes = [other.whole for other in plan.all_steps]
     if step.whole not in wholes:
         return ""

@@ -186,7 +186,7 @@ def _failed_requests(result: "Result") -> list[str]:
 
 
 def _expectation_lines(result: "Result") -> list[str]:
-    """Returns a line for each expectation, and for each check that none repeats. An uncounted check is only `Measured`."""
+    """Returns a line for each expectation and each further data check. Uncounted checks may say `Measured`."""
     repeated = {judgement.headline for judgement in result.expectations}
     rows = [_format_judgement(judgement) for judgement in result.expectations]
     for check in (check for check in result.checks if check.headline not in repeated):
@@ -274,7 +274,7 @@ def _current_leader(target: Target) -> str | None:
 
 
 def _refuse_unstartable(definition: Experiment, target: Target) -> None:
-    """Raises Refused as the run would, as for a node that could not restart. It needs no running node or other host."""
+    """Raises Refused in a dry run if the real run would, such as for a node that could not be restarted."""
     for step in definition.faults:
         for node in step.fault.candidates(step.service_in(target)):
             name, driver = drivers.driver_for(node, step.fault.required())

@@ -24,8 +24,9 @@ class Idle:
         self._active_at: dict[str, int] = {}  # by window
 
     def follow(self, windows: Sequence[FaultWindow], began: int) -> None:
-        """Pauses requests for a fault with `idle`, and postpones it until the open ones have ended. `began` is the start
-        of the fault phase.
+        """Pauses requests for a fault with `idle`, and postpones the fault until the open requests have ended.
+
+        `began` is the start of the fault phase, in monotonic ns.
         """
         soon = (now_ns() - began) / NS + LOOK_AHEAD
         own = [window for window in windows if _idle_seconds(window) and not window.held]

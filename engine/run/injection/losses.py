@@ -16,7 +16,7 @@ MAX_SHORTFALL = 0.5  # seconds; a sample may be that old
 
 
 def hold_together(state: Path, parts: Sequence[FaultWindow]) -> None:
-    """Lets the duration of all these parts count from the moment at which the last node had its fault."""
+    """Gives all parts of a lost zone or host the same end, counted from when the last node got its fault."""
     ends = _began_on_all(parts) + int(parts[0].seconds * NS)
     for part in parts:
         part.ends = ends
@@ -27,7 +27,7 @@ def hold_together(state: Path, parts: Sequence[FaultWindow]) -> None:
 
 
 def why_not_whole(window: FaultWindow, parts: Sequence[FaultWindow]) -> str:
-    """Returns why the nodes of this part were not down with all others for the whole time, or "" if they were."""
+    """Returns why the nodes of a lost zone or host were not all down together for the planned time, or ""."""
     if not (loss := window.step.loss):
         return ""
     if not all(part.samplers for part in parts):

@@ -9,9 +9,9 @@ MIN_LOSS = 0.5  # seconds of the shared time; less is lost to the usual delays
 
 
 def why_apart(schedule: Schedule, window: FaultWindow) -> str:
-    """Returns how this fault has missed an earlier one that it was to be active with, or "" if it has missed none.
+    """Returns how this fault failed to overlap with an earlier one as planned, or "" if it did overlap.
 
-    As a single fault must hold for half of its time, two must share half of the time that the plan gives them.
+    Two faults must share at least half of their planned overlap.
     """
     if not (window.injected_at and (began := window.took_effect_at)):
         return ""

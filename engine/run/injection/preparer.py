@@ -154,6 +154,6 @@ class Preparer(Schedule):
 
 
 def time_limit(window: FaultWindow, fault: Fault) -> float:
-    """Returns the seconds after which the warden ends an injection that hangs. One that succeeds sets the true end."""
+    """Returns the seconds after which the warden rolls back a fault whose injection hangs."""
     injection = 0.0 if fault.sequential else fault.setup + actor.START_TIMEOUT
     return injection + window.seconds + undo.LEASE

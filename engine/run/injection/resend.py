@@ -36,7 +36,7 @@ class Resender:
             self._groups.setdefault(time, [])
 
     def add(self, began: int, outcome: Pass, trail: trails.Trail, progress: Progress) -> None:
-        """Keeps a failed pass to send again, unless it had made a change: later passes may have used that up, as a cart."""
+        """Keeps a failed pass to send again, unless it made a change that later passes may have used, like a cart."""
         journey, since = (
             self._track.player.journey,
             max((time for time in self._groups if time <= began), default=0),
@@ -64,7 +64,7 @@ class Resender:
         return await player.play(marks.mark(marks.number(began)), progress.user, progress=progress)
 
     async def _note_missing(self, refused: list[_Failed], control: int) -> None:
-        """Records which effect lacks each refused pass. An effect can tell only if it lists the last pass and the first."""
+        """Records for each refused pass which effect lacks it. Only effects that list the `control` pass count."""
         track, journey, missing = (
             self._track,
             self._track.player.journey,

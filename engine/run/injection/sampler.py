@@ -79,7 +79,7 @@ class Sampler:
         self._still_holds, self._sampled_at = bool(effect.holds), now
 
     def _note_absence(self, effect: Effect, asked_at: int) -> None:
-        """Notes the first period in which the node was surely down, from one sample's answer to the last one's start."""
+        """Starts or extends `absent`, the first period in which the node was certainly down."""
         if not effect.absent:
             self._has_returned = self.absent is not None
         elif not self._has_returned:
@@ -128,7 +128,7 @@ class Sampler:
         return Reason(self.text, Cause.UNREAD if self.figure.unread else Cause.OTHER)
 
     def why_leaked(self, ends: int, planned: float) -> str:
-        """Returns what got past the fault at any time. The arguments are those of `why_too_short`."""
+        """Returns a description of the traffic that got past the fault, or "" if none did."""
         if not self._first_leak:
             return ""
         return self._first_leak.text or self.why_too_short(ends, planned)

@@ -164,7 +164,7 @@ class Schedule:
         return self._phase_began + int((window.start + window.delay) * 1e9)
 
     def _postpone(self, windows: list[FaultWindow], delay: float) -> None:
-        """Delays these windows after a wait. That keeps the planned gaps, in which the service recovers."""
+        """Delays these windows by at least `delay` seconds, which keeps the planned gaps after a fault had to wait."""
         for window in windows:
             window.delay = max(window.delay, delay)
 

@@ -64,7 +64,7 @@ class LiveCalls:
         return all(at >= end or at < now_ns() - MAX_DELAY for at in read)
 
     def add_to(self, figures: IntervalFigures, start: int, end: int) -> None:
-        """Adds the calls of one interval to `figures`. Call it for each in turn, once its passes are in there."""
+        """Adds one interval's calls to `figures`, which must have its passes already. Call it in time order."""
         with self._lock:
             names = dict.fromkeys(meter.to for meter in self._log.meters.values())
             rows = [_call_figures(to, self._log.to(to), start, end) for to in names]

@@ -19,7 +19,7 @@ class LiveChecks:
         self._feeds = {name: EventFeed(live) for name, live in online.items()}
 
     def first_violation(self, *, final: bool = False) -> tuple[str, Finding] | None:
-        """Returns the first finding with its checker's name, only once. `final` says that nothing more is written."""
+        """Returns the first finding and its checker's name once, and else None. `final` says that the history ended."""
         if not self._feeds:
             return None
         try:

@@ -80,7 +80,7 @@ class LiveJourneys:
         return failed
 
     def _latest_passes(self, i: int, over: float) -> Samples:
-        """Returns as many ended passes as `over` seconds have. They are counted, so that a gap leaves enough."""
+        """Returns journey `i`'s latest ended passes, as many as fit `over` seconds, even across a gap in time."""
         own = self._recent[i]
         settled: Samples = own[own["scheduled"] < self._complete_before][-_passes_in(self.states[i], over) :]
         return settled

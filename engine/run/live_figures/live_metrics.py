@@ -142,7 +142,7 @@ class LiveMetrics:
             yield start, self._interval_figures(start, self._next)
 
     def _is_complete(self, end: int) -> bool:
-        """Returns whether each check due before `end` is answered, also by a prober that this machine held up."""
+        """Returns whether all checks, passes and calls due before `end` are recorded, or are long overdue."""
         now = now_ns()
         if now < end + int(WRITE_DELAY * 1e9) or not self.journeys.is_complete(end):
             return False
@@ -257,7 +257,7 @@ class LiveMetrics:
         return any(stall["to"] > since for stall in LineTail(self._stall_path).read())
 
     def measured(self, i: int, over: float) -> dict[str, float | None]:
-        """Returns what probe `i` measured in the last `over` seconds whose checks are all answered."""
+        """Returns the availability and latencies of probe `i` in the last `over` seconds of answered checks."""
         window, tolerance = self._window(i, over), self.experiment.steady_state[i].tolerance
         return {**measures(window), "availability": availability(in_time(window, tolerance))}
 

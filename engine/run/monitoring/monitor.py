@@ -176,7 +176,7 @@ class _Service:
             self._report(self.key, whole, scheduled not in self._unplanned)
 
     def _entry_for_writers(self, entry: NodeCheck) -> NodeCheck:
-        """Fails an address that led to the leader, and leads to a replica since a failover. Others may be for reads."""
+        """Returns the entry address's check, marked as failing if a failover left it pointing at a replica."""
         view = self._sessions[-1].view
         if not self._entry_needs_leader or view is None:
             return entry
@@ -234,7 +234,7 @@ class _NodeSession(Session):
                 await self._session.close()
 
     async def _ask(self) -> Reading:
-        """Checks the node, again at once if a kept connection was closed, and notes the time and its view of the leader."""
+        """Checks the node, and notes its response time and its view of the leader. Retries a closed connection."""
         start = now_ns()
         reading = await self._session.look()
         if (

@@ -24,7 +24,7 @@ def _file(state: Path, service: Target) -> Path:
 
 
 def remember(state: Path, services: Iterable[Target], reset: Sequence[str]) -> None:
-    """Tells the next run on one of these `services` that this one ends by closing the connections to `reset`."""
+    """Saves for the next run on these `services` that this run will reset the connections to `reset`."""
     for service in services if reset else ():
         with suppress(OSError):  # the run notices a full disk by itself
             files.write(_file(state, service), {"to": list(reset), "at": time.time()})
@@ -69,5 +69,5 @@ class Healing:
         return is_tolerated
 
     def needs_more(self, good: int) -> bool:
-        """Returns whether more passes must follow `good` ones in a row. A pool hands out connections in any order."""
+        """Returns whether `good` successful passes in a row are too few to show that the pool has healed."""
         return self._may_go_on and good < max(MIN_GOOD, 2 * self.failed)

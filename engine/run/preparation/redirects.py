@@ -85,7 +85,7 @@ class Redirects:
             self._note("info", text)
 
     def _forward_readings(self, record: UndoRecord, node: Node, service: str) -> None:
-        """Passes on the readings of one node's calls, for the last time when the run is over."""
+        """Keeps passing the measurements of one node's outgoing calls to `on_calls` until the run is over."""
         destination, last = Destination.read(record.params["to"]), False
         to, ports = destination.name, sorted({split_address(each)[1] for each in destination.addresses})
         latest: Sequence[Json] = ()

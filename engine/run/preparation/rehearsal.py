@@ -17,7 +17,10 @@ RESHAPING = ("Cluster", "Kubernetes", "Custom")
 
 
 def rehearse(injector: Injector, baseline: float, meanwhile: Callable[[], None]) -> None:
-    """Captures each fault once, and raises what its injection would. The workload must run, and the leaders be noted."""
+    """Reads the state that each fault needs without injecting it, and raises what the injection would.
+
+    The workload must be running, and the leaders must be noted.
+    """
     windows = sorted(injector.windows, key=lambda window: window.start)
     rehearsed = set()
     for window in windows:
@@ -32,8 +35,9 @@ def rehearse(injector: Injector, baseline: float, meanwhile: Callable[[], None])
 
 
 def _capture_by(end: float, piece: NodeFault, meanwhile: Callable[[], None]) -> None:
-    """Captures one node's fault, and retries until `end` if it is too early. It leaves out remote hosts, which capture
-    only with an undo record, and links, which the run has opened.
+    """Reads the state that a fault needs on one node, and retries until `end` if that is not there yet.
+
+    It skips remote hosts, which need an undo record for that, and links, which the run has opened.
     """
     _, driver = driver_for(piece.node, piece.fault.required())
     if piece.fault.destination or isinstance(driver, RemoteDriver | Network | Redirect):

@@ -42,7 +42,7 @@ def _services_hit(experiment: Experiment) -> Iterator[str]:
 
 
 def _requests_to_try(run: RunParts, service: Target) -> list[Instrument]:
-    """Returns the requests that stand for users, or none if one of them counts as using the service anyway."""
+    """Returns the probes and journeys to test for calls to the service, or [] if one is assumed to use it."""
     states = states_of_users(run.experiment, run.services)
     of_users = [state for state in states if not asks_only_for_health(request_line(state, run.services))]
     return of_users if all(_can_try(run.experiment, state, service) for state in of_users) else []

@@ -27,9 +27,7 @@ class StandingRecords:
     def stand(
         self, kind: str, node: Node, fault: Fault, seconds: float, service: str, peers: tuple[Node, ...] = ()
     ) -> UndoRecord:
-        """Injects a fault that stays for the whole run, and renews its lease. `service` is empty for the run's target,
-        and `seconds` is the planned duration of the run.
-        """
+        """Injects a fault that lasts for the run's planned `seconds` or longer. `service` is "" for the target."""
         if self._is_renewing.acquire(blocking=False):
             threading.Thread(target=self._renew, name="standing", daemon=True).start()
         step = STEP_IN + service if service else "redirect"

@@ -51,7 +51,7 @@ def read_server_settings(target: Target, watched: Sequence[Target] = ()) -> Iter
 
 
 def read_entry_settings(target: Target) -> Iterator[SettingValue]:
-    """Yields what stands in front of a store with several nodes, if that runs on this host."""
+    """Yields the settings of the balancer in front of a store with several nodes, if it runs on this host."""
     if not kinds.facts_of(target.checked_as).settings or len(target.nodes) < 2:
         return
     for address in [target.entry_node.address] if target.entry_node else target.connection.url_hosts[:1]:
@@ -61,7 +61,7 @@ def read_entry_settings(target: Target) -> Iterator[SettingValue]:
 
 
 def read_workload_settings(experiment: Experiment, target: Target) -> Iterator[SettingValue]:
-    """Yields the options that advice may propose to change, and the setup that they reveal."""
+    """Yields the workload's client options that advice may refer to, and the store setup that they reveal."""
     if not experiment.workload:
         return
     facts, (name, workload) = kinds.facts_of(target.kind), experiment.workload

@@ -42,13 +42,13 @@ class Roles(NamedTuple):
         return cls(sum(answer.health is Health.UP for answer in answers), leaders, followers, behind)
 
     def match(self, before: "Roles") -> bool:
-        """Returns whether the cluster is as whole as `before`. With shards, the number of leaders may differ."""
+        """Returns whether as many nodes are up and attached as `before`. A single leader must still be single."""
         has_leader = self.leaders == 1 or before.leaders != 1
         are_attached = self.followers >= before.followers and self.behind <= before.behind
         return self.up >= before.up and has_leader and are_attached
 
     def describe_change(self, before: "Roles") -> str:
-        """Describes the change, to follow the word "has". Between runs a broker has no test queue, and so no roles."""
+        """Describes how the roles differ from `before`, to follow the word "has". Without roles, counts nodes behind."""
         if before.leaders or before.followers:
             return f"{self}, but had {before}"
         return f"{count(self.behind, 'node')} behind, but had {before.behind or 'none'}"
@@ -67,8 +67,9 @@ class WholeCluster:
         self._nodes: list[str] = []
 
     def wait(self, store: Target, end_if_stopped: Callable[[], None]) -> None:
-        """Waits until the cluster has its roles from before the last fault. Raises EngineError if they don't return. The
-        caller reports nodes that still don't answer.
+        """Waits until the cluster has its roles from before the last fault, or else raises EngineError.
+
+        Nodes that don't answer at all are left for the caller to report.
         """
         if not (self._experiment.exited and self._experiment.workload):
             return
@@ -108,7 +109,7 @@ def _is_attached(view: View) -> bool:
 
 
 def remedy_for_detached(store: Target, answers: Sequence[checks.Answer]) -> str:
-    """Names the nodes which neither lead nor follow, with the reasons that they give."""
+    """Returns advice to repair the nodes that neither lead nor follow, with the reasons that they give."""
     has_roles = any(_is_attached(answer.view) for answer in answers if answer.view)
     detached = [
         f"{node.name} ({answer.view.behind or 'it follows no leader'})"

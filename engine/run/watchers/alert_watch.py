@@ -133,7 +133,7 @@ class AlertWatch:
                 self._note_state_change(alert, min(alert["ends"] or message.arrived, message.arrived))
 
     def _note_state_change(self, alert: Sighting, at: float, *, is_old: bool = False) -> None:
-        """Writes a note where a known alert has ended or is no longer muted, and where a new one concerns the run."""
+        """Writes a note if a relevant alert is new, has resolved, or is no longer muted."""
         key, labels, state = key_of(alert), alert["labels"], alert["state"]
         if key in self._ignored:
             if state == RESOLVED:
@@ -165,9 +165,7 @@ class AlertWatch:
         )
 
     def _admit_alert(self, labels: Labels, *, is_expected: bool, is_old: bool) -> bool:
-        """Returns whether to record a new alert, and counts it. One with other labels may explain a miss, but an earlier
-        one counts only if its labels and its service match.
-        """
+        """Returns whether to record a new alert, and counts it. One from before the run must match fully."""
         is_related = self._scope.is_related(labels)
         if (is_old and not (is_expected and is_related)) or (self._permit and not self._permit(labels)):
             return False

@@ -39,7 +39,7 @@ class LeftDown:
             self._exited_at[turn.service, turn.node] = turn.at
 
     def services(self) -> list[str]:
-        """Returns the services that crashed and stay down. One that a fault has ended is left out: it may be starting."""
+        """Returns the services that crashed and stay down, except those that a fault ended, which may be starting."""
         ended = {
             window.step.service or self._services[0].name
             for window in self._windows()
@@ -49,7 +49,7 @@ class LeftDown:
         return [name for name in dict.fromkeys(overdue) if name not in ended]
 
     def breaks_journeys(self) -> bool:
-        """Returns whether a service that stays down explains failing passes. If not, another may still recover."""
+        """Returns whether the journeys need a service that crashed and stays down."""
         entries = {journey.service for journey in self._experiment.journeys} or {self._services[0].name}
         optional = {name for service in self._services for name in service.optional}
         return any(

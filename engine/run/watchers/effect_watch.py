@@ -102,7 +102,7 @@ class EffectWatch:
             await _pause_after(began)
 
     def expect(self, number: int) -> None:
-        """Takes note of an acknowledged pass."""
+        """Adds an acknowledged pass to those whose own pages `follow` still has to find."""
         if self._pending is not None:
             self._pending.add(number)
 
@@ -123,7 +123,7 @@ class EffectWatch:
             await asyncio.sleep(max(FOLLOW_INTERVAL, rest))  # nothing announces an effect
 
     async def _read_pending(self, pending: set[int]) -> None:
-        """Asks for each new pass, and for a sample of the missing ones. If one of these has come, it asks for all."""
+        """Reads the pages of new passes, and of a sample of the missing ones. If any of those arrived, reads all."""
         missing = sorted(pending & self.arrivals.asked_at.keys())
         sample = {*missing[:: math.ceil(len(missing) / SAMPLED_PAGES) or 1]}
         pending -= await self._read_pages(sample | pending.difference(missing))
@@ -204,9 +204,9 @@ class EffectWatch:
             await _pause_after(began)
 
     async def settle(self, required: Sequence["EffectWatch"], failed: Numbers, since: int) -> None:
-        """Reads on while it lists a failed pass that the `required` effects lack: a refund or a late entry may come.
+        """Keeps reading while a failed pass has this effect but lacks the `required` ones, as a refund may come.
 
-        The longest `within` among them counts from `since`, and anew whenever such marks become fewer.
+        It waits for the longest `within` from `since`, and starts over whenever such passes become fewer.
         """
         watches = (self, *required)
         if not all(watch.state.get("read") for watch in watches) or any(
@@ -231,7 +231,7 @@ class EffectWatch:
                 await _pause_after(began)
 
     async def _read_again(self) -> bool:
-        """Keeps a reading that agrees with the one before or after it. Returns whether there was one."""
+        """Reads the effect again, and returns whether two readings in a row agreed. It saves that reading."""
         with suppress(Failure):
             found = await self._read()
             if np.array_equal(found, self._kept):
@@ -249,13 +249,13 @@ class EffectWatch:
             self.state |= {"in_time": False, "error": why}
 
     def may_be_capped(self, acknowledged: Numbers) -> bool:
-        """Returns whether the effect lists marks but no longer the first one, as a capped list would."""
+        """Returns whether the data check may list only its newest entries, since it lacks the oldest test ID."""
         if not (self._effect.may_be_lost or self.state.get("in_time")) or not len(self._kept):
             return False
         return bool(len(acknowledged)) and acknowledged[0] not in self._kept
 
     async def rule_out_cap(self, number: int) -> None:
-        """Checks whether one more pass pushes an earlier one out of the list. If so, no mark counts as lost."""
+        """Checks whether the extra pass `number` pushes an older test ID out of the list. If so, none counts as lost."""
         end = now_ns() + int(min(self._effect.patience, WITHIN) * NS)
         while True:
             began = now_ns()

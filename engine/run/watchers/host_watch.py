@@ -62,7 +62,7 @@ class HostWatch(threading.Thread):
                     file.write(f"{line}\n")
 
     def _is_by_others(self) -> bool:
-        """Returns whether most runnable threads are outside the run's services, which a fault may make busy."""
+        """Returns whether most of this host's runnable threads belong to programs other than the run's services."""
         if time.monotonic() > self._pids_expire and not self._closed.is_set():
             self._pids, self._pids_expire = self._find_pids(), time.monotonic() + PIDS_MAX_AGE
         return bool(self._pids) and 2 * runnable_in(self._pids) < runnable()

@@ -169,7 +169,7 @@ class LeaderWatch:
                 self._write_all()
 
     def _leader_in(self, view: View) -> str | None:
-        """Returns the leader that a view names. A replica that can't name one counts for the latest term's only leader."""
+        """Returns the leader that a view names. A replica that names none is assumed to follow the newest leader."""
         named = self._node_of.get(view.leader) if view.leader else None
         if named or not view.follows:
             return named

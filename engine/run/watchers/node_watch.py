@@ -66,7 +66,7 @@ class NodeWatch:
         self._thread = threading.Thread(target=self._follow_nodes, name="nodes", daemon=True)
 
     def read_secrets(self) -> None:
-        """Reads one environment of each web service before its first answer. The collectors read the others."""
+        """Reads the secrets in the environment of each web service's first node, before any answer is quoted."""
         for service in self._services:
             for node in service.nodes[:1] if service.kind == "http" else ():
                 self._secrets[service.name, node.name].read(node)
@@ -97,7 +97,7 @@ class NodeWatch:
 
     @property
     def lives(self) -> dict[tuple[str, str], str]:
-        """The last known life of each node, by service and node. A restart begins a new life."""
+        """Returns an id of each node's current process, by service and node. A restart changes that id."""
         nodes = self._collectors["exits"].watched if self._collectors else {}
         return {key: watched.memory["life"] for key, watched in nodes.items() if "life" in watched.memory}
 
@@ -122,7 +122,7 @@ class NodeWatch:
         self._closed.set()
 
     def problems(self) -> list[str]:
-        """After `close`: waits briefly for the collectors, and names those that failed or did not finish."""
+        """Waits briefly for the collectors, and names those that failed or did not finish. Call it after `close`."""
         deadline = time.monotonic() + FINISH_TIMEOUT
         return [problem for thread in self._collectors.values() if (problem := thread.problem(deadline))]
 

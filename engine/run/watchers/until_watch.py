@@ -62,9 +62,7 @@ class UntilWatch:
         self._former = self._leaders() if hits_all else set(window.nodes)  # these count as no new leader
 
     def holds(self) -> bool:
-        """Returns whether the fault may end. One without a measured effect goes on for QUIET, or the run would be
-        inconclusive.
-        """
+        """Returns whether the fault's `until` conditions hold. Without a measured effect, it lasts at least QUIET."""
         until, now = self._window.step.until, now_ns()
         if until is None or now - self._looked_at < (
             LOOP_LOOK_INTERVAL if self._is_looping else LOOK_INTERVAL
@@ -115,13 +113,13 @@ class UntilWatch:
         return FaultTrait.FAILS_OVER in self._window.step.fault.traits
 
     def _has_failed_over(self) -> bool:
-        """Returns whether the failover is done. All writes count from then on, as the address may be the same."""
+        """Returns whether the failover is done, and notes when. From then on, writes count on any node."""
         if not self._replaced_at and self._window.has_effect:
             self._replaced_at, self._former = now_ns(), set()
         return bool(self._replaced_at)
 
     def _is_replaced(self) -> bool:
-        """Returns whether the ended nodes were replaced. They have no fault then, so their writes count again."""
+        """Returns whether the ended nodes were replaced, and notes when. From then on, their writes count again."""
         samplers = self._window.samplers
         if not self._replaced_at and samplers and all(each.ended_after is not None for each in samplers):
             self._replaced_at, self._former = now_ns(), set()
@@ -166,9 +164,7 @@ class UntilWatch:
         )
 
     def _has_hit(self, times: int, last_look: int) -> bool:
-        """Returns whether the fault hit `times` calls. Without a meter one hit is enough, as one connection may carry
-        all.
-        """
+        """Returns whether the fault has hit `times` calls. If calls are not metered, one hit is enough."""
         if self._window.hits is None:
             if self._window.effect or now_ns() - self._began >= QUIET * NS:  # it counts no hits
                 self._first_hit = self._began
@@ -253,9 +249,7 @@ class UntilWatch:
         return not (is_longer | (waiting["began"] < given_up["began"][:times][-1])).any()
 
     def _has_discarded(self, passes: Samples) -> bool:
-        """Returns whether the caller has dropped its dead connections, or does well without them. One discarded
-        connection stands for its pool, unless another was kept for longer.
-        """
+        """Returns whether the caller has dropped its dead connections, or works well without them."""
         now = now_ns()
         if not (dead := dead_connections.between(self._meters(), self._window.injected_at or 0, now)):
             return True

@@ -38,7 +38,7 @@ def is_closed() -> bool:
 
 
 def exit_status(status: int) -> int:
-    """Returns `status`, or after a closed pipe that of a program which SIGPIPE has ended."""
+    """Returns `status`, or the exit status for SIGPIPE if the output's pipe was closed."""
     if sys.stdout:
         sys.stdout.flush()
     return 128 + signal.SIGPIPE if is_closed() else status

@@ -69,7 +69,7 @@ def is_small_image() -> bool:
 
 
 def obstacle(package: str) -> str:
-    """Why `provide` would not install the package now, as a sentence; "" if it would."""
+    """Returns a sentence on why the package can't be installed now, or "" if it can."""
     if is_small_image():
         return "The small image does not include it."
     if not is_own():
@@ -105,7 +105,7 @@ def _attempt(package: str, label: str, is_there: Callable[[], object]) -> str:
 
 
 def waited_since(moment: float) -> bool:
-    """Whether this process has waited for the installer after that time of `time.monotonic`."""
+    """Returns whether this process has run the installer since the monotonic time `moment`."""
     return any(ended > moment for ended, _ in list(_attempts.values()))
 
 

@@ -93,7 +93,7 @@ def _call(*argv: str | Path) -> int:
 
 
 def _build_manual() -> int:
-    """Builds beside the final folder, so that the dashboard never serves half a manual."""
+    """Builds the manual in a scratch folder and then moves it, so that the dashboard never serves half of one."""
     docs = ROOT / "docs"
     with TemporaryDirectory(prefix="_build-", dir=docs) as scratch:
         pages = Path(scratch, "pages")

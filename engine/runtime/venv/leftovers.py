@@ -8,7 +8,7 @@ from pathlib import Path
 
 
 def entries() -> set[Path]:
-    """The files and folders directly where packages and their programs go."""
+    """Returns the top-level files and folders of this environment's package and script directories."""
     folders = {Path(sysconfig.get_path(name)) for name in ("purelib", "platlib", "scripts")}
     return {entry for folder in folders for entry in folder.iterdir()}
 

@@ -50,7 +50,7 @@ def is_in_progress(package: str) -> bool:
 
 
 def perform(package: str, label: str, install: Callable[[], str]) -> str:
-    """Calls `install`, which returns why it failed. For a request, it does so in a thread that all requests share."""
+    """Runs `install`, and returns why it failed, or "". A dashboard request waits only briefly for a shared thread."""
     if (visitor := _visitor.get()) is None:
         return install()
     if is_anonymous():

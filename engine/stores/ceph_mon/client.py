@@ -89,7 +89,7 @@ class _Session(SingleConnection[Process]):
         return [key for key in orjson.loads(answer["out"]) if key.startswith(self.prefix)]
 
     async def ask(self, command: Json, good: tuple[int, ...] = (0,)) -> Json:
-        """The monitor's answer, with a code among `good`.
+        """Sends a command to the monitor and returns its answer, whose code must be among `good`.
 
         Raises Failed if the command was not sent, Unknown if it was refused or the answer was lost.
         """

@@ -79,7 +79,7 @@ class CephMon(System):
 
 
 def _state(node: Server) -> str:
-    """The state of a monitor, from its admin socket, which sends a length of four bytes and JSON."""
+    """Returns a monitor's state, such as "leader" or "peon", from its admin socket, or "" on an error."""
     try:
         with socket.socket(socket.AF_UNIX) as connection:
             connection.settimeout(1.0)

@@ -40,7 +40,7 @@ def _socket_of_listener(host: str, port: int) -> str:
 
 
 def _all_sockets() -> list[str]:
-    """The admin sockets of all monitors on this host."""
+    """Returns the paths of the admin sockets of all Ceph monitors on this host."""
     return [path for pid in _monitor_pids() if (path := _socket_of_process(pid))]
 
 
@@ -81,7 +81,7 @@ def _unix_sockets(pid: int) -> list[str]:
 
 
 async def run_command(path: str, command: str) -> Json:
-    """The answer of a daemon at its admin socket: a length of four bytes, then JSON."""
+    """Sends a command to a Ceph admin socket, and returns its JSON answer. Raises WireError."""
     reader, writer = await admin_sockets.connect(path)
     try:
         writer.write(json.dumps({"prefix": command}).encode() + b"\0")

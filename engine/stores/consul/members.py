@@ -24,7 +24,7 @@ CONNECTION: Json = {
 
 
 async def read(node: Node) -> Membership:
-    """Consul knows only the Raft ports of its peers, so it names their hosts."""
+    """Returns the node's role and its peers' hosts. Consul knows only their Raft ports, not the HTTP ones."""
     agent = await pages.get(node, "/v1/agent/self")
     state = agent["Stats"]["consul"]
     peers = sorted(await pages.get(node, "/v1/status/peers?stale"))

@@ -154,7 +154,7 @@ class _Dataset(Dataset):
         }
 
     async def _ask_any(self, path: str, body: Json) -> Json:
-        """The answer of the first member that gives one; the request may be repeated."""
+        """Sends the request to one member after another until one answers, so it must be safe to repeat."""
         async with self.session(0) as session:
             session.place.placement = "failover"
             for _ in self.target.nodes[1:]:
@@ -286,7 +286,7 @@ class _Session(HttpSession[Http], VersionedKeys):
         return Answer(call.value)
 
     def _lock_created_at(self, revision: int) -> Json:
-        """A comparison for a transaction. A key that does not exist has the revision 0."""
+        """Returns a transaction condition: the lock's key was created at `revision`, or is missing for 0."""
         return {"key": self.dataset.key("lock"), "target": "CREATE", "create_revision": str(revision)}
 
     # Requests
@@ -309,7 +309,7 @@ class _Session(HttpSession[Http], VersionedKeys):
         return await self._post_read("/v3/kv/range", {**request, "serializable": serializable})
 
     async def _get_all(self, names: list[str], *, latest: bool) -> dict[str, tuple[Any, int]]:
-        """Value and revision by name, all at one moment."""
+        """Reads the keys in one transaction, and maps each name to (value, revision)."""
         serializable = self.from_replicas and not latest
         reads = [
             {"request_range": {"key": self.dataset.key(name), "serializable": serializable}} for name in names
@@ -366,7 +366,7 @@ def _revision(answer: Json) -> int:
 
 
 def _first_entry(answer: Json) -> tuple[Any, int]:
-    """Value and revision of the only key in the answer; None and 0 if it is empty."""
+    """Returns (value, revision) of the answer's first key, or (None, 0) if it has none."""
     kvs = answer.get("kvs", ())
     return (_value(kvs[0]), int(kvs[0]["mod_revision"])) if kvs else (None, 0)
 

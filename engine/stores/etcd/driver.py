@@ -74,7 +74,7 @@ class Etcd(Driver):
         return "" if leader == captured["me"] else _name(captured["members"], leader)
 
     def settle(self, captured: Captured) -> None:
-        """Nothing to do: etcd transfers the lead in one step of its own."""
+        """Does nothing, since etcd transfers the leadership in a single step."""
 
     def hand_back(self, captured: Captured) -> None:
         leader = _leader(captured)
@@ -108,7 +108,7 @@ class Etcd(Driver):
         return seen
 
     def add_member(self, captured: Captured, mark: str) -> None:
-        """Adds a member whose peer address carries the mark. Waits while etcd finds its members too newly connected."""
+        """Adds a member that never starts, tagged with `mark`. Retries while etcd reports an unhealthy cluster."""
         end = time.monotonic() + SETTLE_TIMEOUT
         while True:
             try:
@@ -125,7 +125,7 @@ class Etcd(Driver):
             time.sleep(0.2)
 
     def remove_member(self, captured: Captured, mark: str) -> None:
-        """Removes the member, and looks again: the order of a killed process may take effect a moment later."""
+        """Removes the fault's member. It checks twice, as a killed process's request may still add it."""
         for pause in (LATE_ORDER_TIME, 0.0):
             for member in self._members_with_mark(captured, mark):
                 try:
@@ -151,7 +151,7 @@ def _marked_peer_url(mark: str) -> str:
 
 
 def _read_cluster(node: Node) -> Captured:
-    """The node's address, its id and its leader's, and the members: id, name, learner, peers, clients."""
+    """Returns the node's address, its member id, the leader's id and the list of members."""
     address = node.upstream or node.address
     status = _post(node.connection, address, "/v3/maintenance/status", {})
     members = _parse_members(_post(node.connection, address, "/v3/cluster/member/list", {}))
@@ -214,12 +214,12 @@ def _leader(captured: Captured) -> str:
 
 
 def _transfer_leadership(captured: Captured, address: str, to: str) -> None:
-    """Has the leader at `address` transfer the lead; returns when `to` leads."""
+    """Makes the leader at `address` hand over to the member `to`, and waits until that is done."""
     _post(Connected.of(captured).connection, address, "/v3/maintenance/transfer-leadership", {"targetID": to})
 
 
 def _post_to_any_member(captured: Captured, path: str, body: Json) -> Json:
-    """The answer of the first member that gives one."""
+    """Sends the request to each member in turn, and returns the first answer or raises the first error."""
     first: EngineError | None = None
     for place in _member_addresses(captured):
         try:
@@ -231,7 +231,7 @@ def _post_to_any_member(captured: Captured, path: str, body: Json) -> Json:
 
 
 def _list_members(captured: Captured) -> Json:
-    """The members as a majority knows them; before etcd 3.5, as one member knows them."""
+    """Returns the member list by a linearizable read, or before etcd 3.5 by a local one."""
     try:
         return _post_to_any_member(captured, "/v3/cluster/member/list", {"linearizable": True})
     except EngineError as error:

@@ -42,7 +42,7 @@ async def _read_at(client: Etcd) -> Membership:
 
 
 async def of_api(api: Node) -> Membership:
-    """Recognizes a member that was given as a web server."""
+    """Recognizes an etcd member that was entered as an HTTP service, by its /version page."""
     if "etcdserver" not in await pages.get(api, "/version"):
         return Membership()
     return Membership(members=(api.address,), connection={**dump(api.connection), "path": ""})

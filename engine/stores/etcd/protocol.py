@@ -84,7 +84,7 @@ def _add_token(data: bytes, token: bytes) -> bytes:
 
 
 def describe_error(status: int, body: bytes) -> str:
-    """An answer other than 200 in etcd's own words, with what to do about it where that is known."""
+    """Describes an error response in etcd's own words, with a remedy if one is known."""
     message = error_of(body, {})
     for part, advice in ADVICE.items():
         if part.encode() in body:

@@ -14,7 +14,7 @@ READ = orjson.dumps({"key": b64encode(b"chaosboard/").decode(), "serializable": 
 
 class EtcdReader(Reader[None]):
     async def read(self, node: Node) -> None:
-        """Only tries the login."""
+        """Checks that the login may read the prefix chaosboard/. There are no settings to read."""
         async with etcd_client(node, connections=1) as member:
             answer = await member.request("POST", "/v3/kv/range", READ)
         if answer.status == 403:

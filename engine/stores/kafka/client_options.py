@@ -6,7 +6,7 @@ from engine.target import Node
 
 
 def kafka_cluster(nodes: Sequence[Node]) -> cluster.Cluster:
-    """A client for nodes of one service. It needs the extra. Raises Refused for a bad option."""
+    """Returns a Kafka client for the nodes of one service. Needs aiokafka. Raises Refused for a bad option."""
     import aiokafka  # noqa: F401 - here, so that the first request does not take its time
 
     connection = nodes[0].connection

@@ -46,14 +46,14 @@ class Outage:
 
     @property
     def groups(self) -> list[Json]:
-        """The rows of the groups that had consumers, the furthest behind first."""
+        """Returns the measurements of the service's active consumer groups, the furthest behind first."""
         rows = self.result.measurements.get("kafka-lag", ())
         own = (row for row in rows if row["service"] == self.service and row.get("is_active"))
         return sorted(own, key=lambda row: -row["peak"])
 
     @property
     def without_coordinator(self) -> list[Json]:
-        """The groups whose coordinator was among the brokers."""
+        """Returns the consumer groups whose coordinator was among the brokers that were down."""
         return [row for row in self.groups if _coordinator(row, self.fault.injected_at) in self.down]
 
     def stop_of(self, group: Json) -> Json | None:
@@ -81,7 +81,7 @@ class Outage:
 
     @property
     def controllers(self) -> tuple[str, ...]:
-        """The nodes that are controllers too."""
+        """Returns the names of the brokers that are also controllers."""
         return self._quorum.voters
 
     @property
@@ -94,7 +94,7 @@ class Outage:
         return not lost or 2 * len(lost) < self._voters
 
     def lost_quorum(self) -> Weakness | None:
-        """Returns the finding that the controllers lost their quorum, or None, as when all brokers were down."""
+        """Returns a finding if the controllers lost their quorum while some broker was up, or else None."""
         if self.has_quorum or self._are_all_down:
             return None
         lost = sorted(self.down.intersection(self.controllers))
@@ -118,12 +118,12 @@ class Outage:
     # The replicas of a group's offsets
 
     def can_commit(self, group: Json) -> bool:
-        """Whether enough replicas of the group's offsets were left. Kafka never waits for more than there are."""
+        """Returns whether enough replicas of the group's offsets were up. Kafka needs at most all of them."""
         replicas = set(group["replicas"])
         return len(replicas - self.down) >= min(int(group["min_in_sync"]), len(replicas))
 
     def lost_offsets(self) -> Weakness | None:
-        """Returns the finding that a group stopped for lack of offset replicas, or None, as in a short outage."""
+        """Returns a finding if a group stopped for lack of offset replicas. Ignores short and total outages."""
         if self._are_all_down or _end_of(self.fault) - self.fault.injected_at <= FAILOVER:
             return None
         stopped = [group for group in self.groups if not self.can_commit(group) and self.stop_of(group)]
@@ -173,13 +173,13 @@ def find_weakness(result: Result) -> Weakness | None:
 
 
 def describe_lag(result: Result, fault: Fault) -> str:
-    """Returns a sentence without a period if a group of any service stopped under this fault, and else ""."""
+    """Describes how long a consumer group stopped under this fault, without a period, or returns ""."""
     rows = [row for row in result.measurements.get("kafka-lag", ()) if row.get("is_active")]
     return Outage(result, fault).lag_sentence(sorted(rows, key=lambda row: -row["peak"]))
 
 
 def clears_consumers(result: Result, fault: Fault) -> bool:
-    """Returns whether the cluster itself kept the groups from working, or each group that stopped has resumed."""
+    """Returns whether the consumers are blameless: the cluster blocked them, or all have resumed."""
     outage = Outage(result, fault)
     stops = list(filter(None, map(outage.stop_of, outage.groups)))
     have_resumed = bool(stops) and all(stop["is_over"] for stop in stops)
@@ -187,7 +187,7 @@ def clears_consumers(result: Result, fault: Fault) -> bool:
 
 
 def advise_on_dead_consumer(result: Result, fault: Fault) -> str:
-    """Returns the consumer timeouts to check if a group stopped, or "". They can't be read from here."""
+    """Returns advice on consumer timeouts, which chaosboard can't read, if a group stopped. Else ""."""
     if not describe_lag(result, fault):
         return ""
     return (

@@ -138,7 +138,7 @@ class Kafka(System):
         return all(self._is_in_sync(node) for node in cluster.nodes)
 
     def _is_in_sync(self, node: Server) -> bool:
-        """Whether it knows all brokers, and all replicas are in sync. The port of peers needs no login."""
+        """Returns whether the broker sees all brokers and replicas in sync. Asks at its login-free peer port."""
 
         async def ask() -> bool:
             async with asyncio.timeout(TIMEOUT):
@@ -156,7 +156,7 @@ class Kafka(System):
 
 
 def java(main: str, *arguments: str, heap: int = 128 << 20) -> tuple[str, ...]:
-    """The command for a main class of Kafka, such as that of a console tool."""
+    """Returns the command that runs one of Kafka's main classes, such as a console tool."""
     jars = Path(KAFKA.get()).with_name("*")
     return (JAVA.get(), f"-Xmx{heap >> 20}m", *FLAGS, "-cp", str(jars), main, *arguments)
 

@@ -210,7 +210,7 @@ class _Session(Session, Leads):
         return [*known.brokers.values(), *sorted(addresses)]
 
     async def failover(self) -> Failover | None:
-        """Returns the expected failover time, or None unless the node is a controller, whose setting counts."""
+        """Returns the expected failover time, or None if this broker is no controller and so can't tell."""
         known, node = await self.client.metadata([]), self.client.nodes[0]
         if len(known.brokers) == 1:
             return NO_FAILOVER

@@ -25,7 +25,7 @@ class Pymongo(Library):
     name: ClassVar[str] = "pymongo"
 
     def usual_route(self) -> Route:
-        """Connects directly only to a service with one node, whose name in its replica set may not resolve here."""
+        """Returns the default route. It is direct only for a single node, whose member name may not resolve."""
         route = super().usual_route()
         options = {name: value for name, value in route.connection.url_options.items() if name != DIRECT}
         if len(route.addresses) == 1:
@@ -110,7 +110,7 @@ class _Session(_DocumentSession):
             raise Failed(f"pymongo refuses the options of the URL: {first_line(error)}") from None
 
     def _on_command(self, event: Any) -> None:
-        """Counts each attempt of a command that commits. Only the commands of a transaction have `autocommit`."""
+        """Counts each attempt to send a commit, or a write outside a transaction, and notes its node."""
         name, operation = event.command_name, _OPERATION.get(None)
         if operation and (name == COMMIT or (name in CHANGES and "autocommit" not in event.command)):
             if operation.abandoned:  # asyncio.wait_for can swallow a cancellation

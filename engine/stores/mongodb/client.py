@@ -244,7 +244,7 @@ class _ShardDataset(Dataset):
 
 
 async def _create_marked(database: Any, name: str) -> None:
-    """Creates a collection with chaosboard's mark, in a validator's description, as it has no comment."""
+    """Creates a collection with chaosboard's mark in its validator, since collections have no comments."""
     from pymongo.errors import OperationFailure
 
     validator = {"$jsonSchema": {"description": marks.mark_for(name)}}

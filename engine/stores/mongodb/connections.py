@@ -71,7 +71,7 @@ class Members:
         return [self.nodes[number].name for number in sorted(numbers)]
 
     async def holders(self) -> list[str]:
-        """The members of the primary's replica set, without arbiters. Routers and a standalone have no replicas."""
+        """Returns the names of the nodes with a copy of the data, or [] for routers and a standalone."""
         _, primary = await self._primary()
         outsiders = {
             number
@@ -114,7 +114,7 @@ class Members:
         return next((wire.login for wire in self._wires if wire.login), None)
 
     def client(self, number: int) -> Any:
-        """pymongo's client for a node that `pick` returned."""
+        """Returns the cached pymongo client for the node with this number."""
         if number not in self._clients:
             self._clients[number] = _client(self.nodes[number], self._wires[number])
         return self._clients[number]
@@ -173,7 +173,7 @@ class Members:
 
 
 async def _collect_answers(questions: "dict[int, asyncio.Task[Hello | str]]") -> Roles:
-    """Waits briefly, and removes the questions that have an answer."""
+    """Waits briefly for the nodes' role queries, and returns and removes those that have finished."""
     if questions:
         await asyncio.wait(questions.values(), timeout=ROUND_TIMEOUT)
     return {number: questions.pop(number).result() for number in list(questions) if questions[number].done()}

@@ -23,7 +23,7 @@ def why_not_valid(query: str) -> str:
 
 
 def _parse(query: str) -> tuple[str, list[Json]]:
-    """The collection and the pipeline. Raises ValueError."""
+    """Splits a query into its collection and an aggregation pipeline. Raises ValueError."""
     from bson import json_util
     from bson.errors import BSONError
 
@@ -43,7 +43,7 @@ def _parse(query: str) -> tuple[str, list[Json]]:
 
 
 async def read(effect: Effect, node: Node) -> Reading:
-    """Runs the effect's query on a primary, and returns its rank, which rises with its term, and the documents."""
+    """Runs the effect's query on a primary, and returns (rank, documents). A newer term ranks higher."""
     with Mongodb(node.host, node.port, node.connection) as client:
         try:
             hello = await asyncio.wait_for(client.hello(), CONNECT_TIMEOUT)

@@ -58,7 +58,7 @@ class _Members(Connected):
             raise Unreachable(f"{address} is not responding: {why}.", "Start it and try again.") from None
 
     def step_up(self, address: str) -> None:
-        """Has the member call elections until it wins one: it loses while it is behind the others."""
+        """Makes the member call elections until it wins one. It loses while it is behind the others."""
         end, why = time.monotonic() + ELECTION_TIMEOUT, ""
         while self.hello(address).role != "primary":
             if time.monotonic() > end:
@@ -135,7 +135,7 @@ class Mongodb(Driver):
         return "" if primary == captured["me"] else primary
 
     def settle(self, captured: Captured) -> None:
-        """Lets the former primary be elected again. So does its restart."""
+        """Unfreezes the former primary, so that it can be elected again. A restart does that too."""
         members = _Members.of(captured)
         with suppress(Unreachable):
             if members.hello(captured["address"]).role == "secondary":
@@ -158,7 +158,7 @@ def _is_reachable_as(members: _Members, name: str) -> bool:
 
 
 def _primary(captured: Captured) -> str:
-    """The primary that the former one knows, or else another member; "" without one. Raises EngineError."""
+    """Returns the primary's name, or "". Asks the former primary, or another member if that is down."""
     members = _Members.of(captured)
     try:
         return members.hello(captured["address"]).primary

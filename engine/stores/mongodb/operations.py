@@ -115,7 +115,7 @@ class Operation:
     async def change(
         self, key: object, update: Json | list[Json], *, after: bool = True, **more: Any
     ) -> Json:
-        """Updates or creates a document, and returns it as it is `after` that, or before."""
+        """Updates or creates a document, and returns its new state, or its old one if `after` is False."""
         collection = await self.at_primary()
         found = await collection.find_one_and_update(
             {"_id": key}, update, upsert=True, return_document=after, **more
@@ -241,7 +241,7 @@ class Operation:
     # Transactions
 
     async def transfer(self, call: Call) -> Answer:
-        """Reads both balances and writes both: only the isolation of transactions keeps others out."""
+        """Moves an amount by reading and then writing both balances, so that only isolation protects them."""
         source, to, amount = (call.value[name] for name in ("from", "to", "amount"))
 
         async def steps(collection: Any, session: Any) -> None:

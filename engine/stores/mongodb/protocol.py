@@ -95,7 +95,7 @@ def _role(reply: Json) -> str:
 
 
 def database_of(settings: Connection) -> str:
-    """The database for chaosboard's data. URLs often name `admin` only to log in there."""
+    """Returns the database for chaosboard's data. It is never `admin`, which URLs name only for the login."""
     return DATABASE if settings.database in ("", "admin") else settings.database
 
 
@@ -115,7 +115,7 @@ def refuse_errors(reply: Json) -> Json:
 
 
 def brief(error: str) -> str:
-    """A server's error without the command that it repeats, which differs each time."""
+    """Shortens a server's error: drops further lines and the quoted command, which differs each time."""
     return error.partition(" { ")[0] if error.startswith("not authorized") else error.partition("\n")[0]
 
 
@@ -128,7 +128,7 @@ class _Line:
     logged_in: bool = False
 
     async def ask(self, command: Json, database: str = "admin") -> Json:
-        """Raises ServerError or Lost."""
+        """Sends a command and returns the reply. Raises ServerError or Lost."""
         import bson
 
         try:
@@ -193,7 +193,7 @@ class Mongodb:
         return dict((await self.ask({"replSetGetConfig": 1}))["config"])
 
     async def aggregate(self, database: str, collection: str, pipeline: list[Json]) -> list[Json]:
-        """All documents of the result, also from a secondary."""
+        """Runs an aggregation pipeline and returns all its documents. It also works on a secondary."""
         command = {"aggregate": collection, "pipeline": pipeline, "cursor": {}}
         anywhere = {"$readPreference": {"mode": "primaryPreferred"}}
         cursor = (await self.ask(command | anywhere, database))["cursor"]

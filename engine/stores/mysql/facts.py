@@ -141,7 +141,7 @@ SAFEGUARDS = (
 
 
 def semi_synchronous(usual: str) -> tuple[Safeguard, ...]:
-    """Returns the safeguard in each product's words. The `usual` one also applies if the product is not known."""
+    """Returns the semi-sync safeguard for MySQL and for MariaDB. `usual` is assumed if the product is unknown."""
     roles = {MYSQL: ("source", "replica"), MARIADB: ("master", "slave")}
     return (
         _semi_synchronous(*roles.pop(usual), setups=(PLAIN, usual)),
@@ -249,7 +249,7 @@ class MysqlFamily(Kind):
 
 
 async def _read_packet(reader: "asyncio.StreamReader", start: bytes = b"") -> bytes:
-    """The payload of the next packet, of which the header and more may have been read as `start`."""
+    """Returns the next packet's payload. `start` is what has been read of it, at least the header."""
     start = start or await reader.readexactly(4)
     missing = 4 + int.from_bytes(start[:3], "little") - len(start)
     return start[4:] + await reader.readexactly(max(missing, 0))

@@ -98,7 +98,7 @@ def _translate_error(error: Exception) -> ServerError | Lost:
 
 
 def describe_error(error: BaseException) -> str:
-    """The first line of the error, or what to do about it where that is known."""
+    """Returns advice for a known login or TLS error, or else the error's first line."""
     code, text = (error.args[0] if error.args else 0), str(error.args[-1] if error.args else "")
     if code == ACCESS_DENIED:
         return (WANTS_PASSWORD if "using password: NO" in text else WRONG_PASSWORD).quoting(text)

@@ -157,7 +157,7 @@ def _all_sessions(captured: Captured) -> list[_Session]:
 
 
 def _is_selected(captured: Captured, session: _Session) -> bool:
-    """Whether it has the fault's user and database. An undo record of 0.4.0 may name neither, and selects none."""
+    """Returns whether the session has the fault's user and database. False if a 0.4.0 record names neither."""
     user, database = captured["user"], captured.get("database")
     return bool(user or database) and user in ("", session.user) and database in (None, session.database)
 

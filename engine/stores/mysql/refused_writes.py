@@ -93,7 +93,7 @@ class MySql(Session):
         )
 
     def _writes(self, packet: bytes) -> bool:
-        """Returns whether the packet writes. MariaDB's clients may execute the last prepared one without its id."""
+        """Returns whether the packet writes, also if it executes the last prepared statement without its id."""
         command = packet[_HEAD]
         if command == _BULK:  # only writes can be sent in bulk
             return True

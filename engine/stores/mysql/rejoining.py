@@ -104,7 +104,7 @@ def _refuse_new_group(node: Node, variables: dict[str, str], *, may_change: bool
 
 
 def _group_address(peer: Node) -> str:
-    """Where the other members of a Galera cluster reach the peer; "" if it does not tell."""
+    """Returns the address at which other Galera members reach the peer, or "" if it is unknown."""
     options = _variables(peer).get("wsrep_provider_options", "")
     host = re.search(r"\bbase_host = ([^;]+)", options)
     port = re.search(r"\bgmcast\.listen_addr = [^;]*:(\d+)", options)

@@ -82,7 +82,7 @@ class Channel(NamedTuple):
 
 
 def is_on(value: object) -> bool:
-    """From MariaDB 12 on, `read_only` is OFF, ON, NO_LOCK or NO_LOCK_NO_ADMIN. Before, and in MySQL, it is 0 or 1."""
+    """Returns whether a setting is on. Any value but 0 and OFF counts, such as MariaDB 12's NO_LOCK."""
     return str(value).upper() not in ("0", "OFF")
 
 
@@ -128,13 +128,13 @@ class Member:
 
     @property
     def all_write(self) -> bool:
-        """Whether it belongs to a cluster without a leader: Galera, or Group Replication with several primaries."""
+        """Returns whether all members of the server's cluster take writes, as in Galera or a multi-primary group."""
         single = is_on(self._variables.get("group_replication_single_primary_mode", "ON"))
         return self._is_galera or bool(self._group and not single)
 
     @property
     def expel_timeout(self) -> int | None:
-        """Seconds for which its group waits for a suspected member; None outside Group Replication."""
+        """Returns the seconds that Group Replication waits to expel a suspected member, or None without it."""
         return int(self._variables.get("group_replication_member_expel_timeout", 0)) if self._group else None
 
     async def role(self) -> Role:
@@ -159,7 +159,7 @@ class Member:
         return await self._why_not_in_ring() if await self._is_applying() else ""
 
     async def _why_not_in_ring(self) -> str:
-        """Returns that the server is a replica, or "" if its own source replicates from it too."""
+        """Returns "it is a replica", or "" in circular replication, where its source also replicates from it."""
         is_new = not self.is_mariadb and self._replica_keyword == "REPLICA"
         replicas = await self._query_if_allowed("SHOW REPLICAS" if is_new else "SHOW SLAVE HOSTS")
         channels = await self.channels() if replicas else []
@@ -170,7 +170,7 @@ class Member:
         return "" if any(channel.source_id in readers for channel in channels) else REPLICA
 
     async def rejoins_group(self) -> bool:
-        """Whether it joins its group by itself after a start. Until then, Group Replication keeps it read-only."""
+        """Returns whether the server rejoins its group by itself after a restart. Until then it is read-only."""
         return (
             bool(self._group)
             and await self._is_on_at_next_start(ON_BOOT)
@@ -197,7 +197,7 @@ class Member:
         return is_on(read_only) or is_on(self._variables.get("innodb_read_only", "OFF"))
 
     async def read_only_option(self) -> str:
-        """The option that starts it read-only; "" where SET PERSIST has made a setting that overrides any."""
+        """Returns the option that starts the server read-only, or "" if SET PERSIST would override it."""
         if self.is_mariadb:
             return READ_ONLY_OPTIONS[0]
         persisted = await self._query_if_allowed(PERSISTED) or []
@@ -219,7 +219,7 @@ class Member:
         return None if rows is None else [_parse_channel(row) for row in rows]
 
     async def written(self) -> Position | None:
-        """The end of its binary log; None without one, or without the privilege REPLICATION CLIENT."""
+        """Returns the end of the server's binary log, or None without a log or REPLICATION CLIENT."""
         is_new = not self.is_mariadb and self._version >= (8, 2)
         rows = await self._query_if_allowed("SHOW BINARY LOG STATUS" if is_new else "SHOW MASTER STATUS")
         if not rows:
@@ -248,8 +248,6 @@ class Member:
         """Returns whether the SQL thread runs, by waiting for a log position, which needs no privilege.
 
         The wait also returns NULL for a wrong log name, so it tries the usual names and the server's own.
-
-        It is also NULL for the wrong name of that log, which is taken to be a usual one or the server's own.
         """
         function = "SOURCE_POS_WAIT" if self._version >= (8, 0, 26) else "MASTER_POS_WAIT"
         own = PurePath(self._variables.get("log_bin_basename") or USUAL_LOGS[0]).name
@@ -268,11 +266,11 @@ class Member:
         return dict(await self.server.ask(STATUS))
 
     async def rows_if_allowed(self, statement: str) -> list[Any]:
-        """Returns no rows if the user lacks the privilege, or the server lacks the statement."""
+        """Returns the statement's rows, or [] if the user lacks the privilege or the server the feature."""
         return [tuple(row.values()) for row in await self._query_if_allowed(statement) or ()]
 
     async def _query_if_allowed(self, statement: str, *values: str) -> list[dict[str, Any]] | None:
-        """The rows by the names of their columns; None where the server does not tell this user."""
+        """Returns the statement's rows as dicts, or None if the privilege or the feature is missing."""
         if statement in self._not_told:
             return None
         try:
@@ -287,7 +285,7 @@ class Member:
 
 @asynccontextmanager
 async def connect_member(options: Options) -> AsyncIterator[Member]:
-    """Yields the server, over a connection of its own. Raises ServerError or Lost."""
+    """Yields a Member on a new connection, and closes that afterwards. Raises ServerError or Lost."""
     with closing(await Mysql.connect(options)) as server:
         yield await Member.of(server)
 

@@ -155,7 +155,7 @@ class _Dataset(Dataset):
 
 
 async def _make_async(context: Any, stream: str) -> None:
-    """Creates the stream again: the library's buckets lack this setting, and a server refuses to change it."""
+    """Re-creates the stream with async persistence, which nats-py's buckets lack and no update can set."""
     from nats.js.api import PersistMode
 
     config = (await context.stream_info(stream)).config
@@ -253,7 +253,7 @@ class _Session(VersionedKeys):
         return answer
 
     async def connected(self) -> Any:
-        """The connection to the node whose turn it is. It never reconnects by itself. Raises Failed."""
+        """Returns a connection to the current node, which never reconnects by itself. Raises Failed."""
         import nats
 
         number = self.current = self.place.at
@@ -307,7 +307,7 @@ class _Session(VersionedKeys):
         return await self.put(name, value, read.version)
 
     async def put(self, name: str, value: Any, revision: int | None = None) -> int:
-        """Returns the new revision. If `revision` is given and not the current one, it raises Failed."""
+        """Writes a key and returns its new revision. Raises Failed if a given `revision` is outdated."""
         import nats
 
         bucket, data = await self._bucket(), orjson.dumps(value)
@@ -397,6 +397,6 @@ class _Replica(_Session):
 
 
 def _error_text(error: Any) -> str:
-    """JetStream's own description of the error, where it gave one."""
+    """Returns JetStream's own description and code of the error, or else its first line."""
     code = getattr(error, "err_code", None)
     return f"{error.description} ({code})" if code else first_line(error)

@@ -4,7 +4,7 @@ from engine.wire import Options
 
 
 def nats_options(node: Node) -> Options:
-    """Parameters for nats-py."""
+    """Returns the node's login and TLS settings as keyword arguments for nats-py."""
     connection = node.connection
     user, password = connection.login()
     options = {

@@ -86,7 +86,7 @@ class Nats(System):
         return str(file)
 
     def ready(self, cluster: ClusterServers) -> bool:
-        """Whether every server is healthy and names the same leader, and that has all others up to date.
+        """Returns whether all servers are healthy, name the same leader, and are up to date with it.
 
         Only the leader is asked for the members: a follower may go on telling the size that the cluster once had.
         """

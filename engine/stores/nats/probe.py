@@ -108,7 +108,7 @@ class _Session(ManagedSession):
             yield {"sync_interval": f"{nanoseconds / 1e9:g}s"}
 
     async def _own_copy(self) -> Any:
-        """The details of the stream on this server; None if it has no copy."""
+        """Returns this server's details of the watched stream, or None if it has no copy."""
         answer = await self.management.get("/jsz?accounts=true&streams=true&config=true")
         self._next_listing = time.monotonic() + min(len(answer.body) / LISTING_RATE, MAX_PAUSE)
         accounts = orjson.loads(answer.body).get("account_details") or ()

@@ -41,7 +41,7 @@ class Stream:
         return answer
 
     async def members(self) -> dict[str, Json]:
-        """The state of each server with a copy, by its name, as the leader sees it. Raises Gone."""
+        """Maps each server with a copy of the stream to its state, as the leader sees it. Raises Gone."""
         try:
             group = (await self._ask(f"STREAM.INFO.{self.name}")).get("cluster")
         except _Refusal as refusal:
@@ -57,7 +57,7 @@ class Stream:
         }
 
     async def copy_on(self, server: str, last: str) -> dict[str, bytes]:
-        """The server's own latest value of each key, up to the key `last`. Raises Behind until it has that key."""
+        """Reads each key's latest value from one server's own copy. Raises Behind if it lacks the key `last`."""
         consumer = f"{self.name}.{await self._consumer_on(server)}"
         inbox = await self.connection.subscribe(self.connection.new_inbox())
         pull = orjson.dumps({"batch": BATCH, "expires": int(TIMEOUT / 2 * NS)})
@@ -99,7 +99,7 @@ class _Refusal(Failed):
 
 
 async def _receive_batch(inbox: Any, last: str) -> list[Any]:
-    """The messages that one pull delivers in time."""
+    """Returns the messages of one pull, up to the key `last`, a full batch or a timeout."""
     messages: list[Any] = []
     with suppress(TimeoutError):
         while len(messages) < BATCH:

@@ -133,7 +133,7 @@ def _settings(name: str, place: Place, http: int, doors: Mapping[str, Door]) -> 
 
 
 def _create_home(home: Path, installed: Path, settings: Json) -> None:
-    """Makes `home` an installation with one module, which belongs to the owner of `home`."""
+    """Sets up a minimal OpenSearch installation in `home`, owned by the owner of that folder."""
     for name in ("bin", "config", "data", "lib", "logs", "plugins", "tmp"):
         (home / name).mkdir()
     shutil.copytree(installed / "modules" / MODULE, home / "modules" / MODULE)
@@ -168,7 +168,7 @@ def _require_open_files() -> None:
 
 
 def _count_visible_nodes(node: Server) -> int:
-    """The number of nodes in its cluster; 0 without a manager, or while a primary shard is missing."""
+    """Returns how many nodes the server sees, or 0 without a manager or while a primary shard is missing."""
     try:
         # verify=False: a plain address needs no certificates, and loading them takes 30 ms of the processor
         answer = httpx.get(

@@ -28,6 +28,6 @@ async def read(node: Node) -> Membership:
 
 
 def _address(published: str) -> str:
-    """Converts `search1/10.0.0.1:9200` to `search1:9200`, since a certificate has the name."""
+    """Converts `search1/10.0.0.1:9200` to `search1:9200`, since TLS certificates are issued for the name."""
     name, _, address = published.rpartition("/")
     return address_of(name, split_address(address)[1]) if name else address

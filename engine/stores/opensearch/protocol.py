@@ -86,7 +86,7 @@ class Api(Closing):
 
 
 def with_api_key(headers: Mapping[str, str]) -> dict[str, str]:
-    """Sends a token that is an API key of Elasticsearch as one, and not as a bearer token."""
+    """Returns the headers, with the scheme `ApiKey` in place of `Bearer` if the token is an API key."""
     scheme, _, token = headers.get("Authorization", "").partition(" ")
     if scheme == "Bearer" and token.startswith("ApiKey "):
         return {**headers, "Authorization": token}

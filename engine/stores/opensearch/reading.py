@@ -15,7 +15,7 @@ PAGE = 5000  # documents in one answer
 
 
 async def read_all(api: Api, index: str, sent: set[int]) -> list[int]:
-    """The elements in order. Those of `sent` that the search lacks are also asked for by ID. Raises WireError too."""
+    """Returns all elements, sorted. Looks up by ID those of `sent` that the search missed. Raises Failed or WireError."""
     await _refresh(api, index)
     found = await _search(api, index)
     missing = {str(element): element for element in sorted(sent.difference(found))}
@@ -23,14 +23,14 @@ async def read_all(api: Api, index: str, sent: set[int]) -> list[int]:
 
 
 async def read_shard(api: Api, index: str, shard: Shard, sent: set[int]) -> list[int]:
-    """Returns those of the elements that were `sent` to this shard which it has. Raises WireError too."""
+    """Returns those of the `sent` elements that this shard has. Raises Failed or WireError."""
     await _refresh(api, index)
     elements = {shard.id_of(element): element for element in sorted(sent)}
     return await _get_existing(api, index, elements, routing=shard.routing)
 
 
 async def read_copies(api: Api, index: str, preferences: list[str]) -> list[int]:
-    """The elements in the shard copies that these search preferences name, in order. Raises WireError too."""
+    """Returns the sorted elements in the shard copies that `preferences` name. Raises Failed or WireError."""
     await _refresh(api, index)
     found = []
     for preference in preferences:
@@ -39,7 +39,7 @@ async def read_copies(api: Api, index: str, preferences: list[str]) -> list[int]
 
 
 async def read_key(api: Api, index: str, key: str, preferences: Sequence[str] = ()) -> int | None:
-    """Returns the value in the shard copies that `preferences` name, or else in any. Raises WireError too.
+    """Returns the key's value in the shard copies that `preferences` name, or else in any. Raises Failed or WireError.
 
     Those copies are searched, so `read_copies` must have refreshed them.
     """
@@ -84,7 +84,7 @@ async def _refresh(api: Api, index: str) -> None:
 async def _search(
     api: Api, index: str, field: str = FIELD, only: Json | None = None, **query: str
 ) -> list[int]:
-    """Returns the field of each document that has it. Elements are only added, so pages in their order need no snapshot."""
+    """Returns the field's value in each document. Paging needs no snapshot, as elements are only added."""
     found: list[int] = []
     while True:
         body: Json = {"size": PAGE, "sort": [field], "stored_fields": "_none_", "track_total_hits": False}

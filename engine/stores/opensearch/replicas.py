@@ -55,7 +55,7 @@ class Routing:
         return any(node in (None, copy["node"]) or _awaits_node(copy) for copy in replicated)
 
     def preferences(self, node: str) -> list[str]:
-        """A search preference for each shard: the node's own copy, or else the primary. Raises Behind or Failed."""
+        """Returns a search preference for each shard: the node's copy, or else the primary. Raises Behind or Failed."""
         if all(copy["node"] != node for copies in self.shards.values() for copy in copies):
             if self.may_have_copy(node):
                 raise Behind("no shard is assigned to it yet")

@@ -67,7 +67,7 @@ class Psycopg(Library):
 
     @property
     def _is_in_pods(self) -> bool:
-        """Whether the nodes are pods, whose Service checks nothing itself and closes no connection."""
+        """Returns whether the nodes are pods. Unlike a balancer, their Service checks and closes nothing."""
         return any(node.control == "kubernetes" for node in self.service.nodes)
 
     def advice_for_kept(self, route: Route) -> str:

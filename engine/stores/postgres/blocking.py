@@ -62,7 +62,7 @@ class PostgresServers(Connected):
             raise EngineError(f"{address} says: {error.diag.message_primary or error}.") from None
 
     def cluster(self, address: str) -> int:
-        """The system identifier, which a primary shares with its standbys."""
+        """Returns the server's system identifier, which a primary shares with its standbys."""
         return int(self.ask(address, "SELECT system_identifier FROM pg_control_system()")[0][0])
 
 

@@ -53,7 +53,7 @@ def postgres_options(
 
 
 def options_against_host_logins(connection: Connection) -> Options:
-    """Returns the parameters that keep libpq from finding a login in the account's variables and files, if it must not."""
+    """Returns parameters that stop libpq from using this account's own logins, or {} if it may use them."""
     if host_logins.may_use(connection):
         return {}
     return {"password": "", "passfile": NO_FILE, "sslcert": NO_FILE, "require_auth": "!gss,!sspi"}

@@ -59,10 +59,6 @@ class Postgres(PostgresStore, Driver):
 
         That is the old primary's address `me`, its directory `data`, its `control`, the new primary's address `to`, and
         the primary_conninfo `source` by which the old one will follow it. A failover manager records its own.
-
-        Gives the old primary's address `me`, its directory `data`, how it is controlled, the address `to`
-        of who will lead, and `source`, the primary_conninfo by which the old one will follow it.
-        Under a failover manager, it gives what that captures.
         """
         servers, me = Servers(node.connection), _address(node)
         _refuse_standby(servers, node, me)
@@ -156,7 +152,7 @@ def _refuse_standby(servers: Servers, node: Node, me: str) -> None:
 
 
 def _capture_primary_process(servers: Servers, node: Node, me: str) -> Captured:
-    """What the node's driver needs to stop and start it; raises Refused where that is not the server itself."""
+    """Records how to stop and restart the primary. Raises Refused unless the driver controls the server itself."""
     driver = control(node)
     able = isinstance(driver, Host) and isinstance(driver, Family) and isinstance(driver, Restart)
     captured: Captured = driver.capture(node) if isinstance(driver, Family) and able else {}
@@ -221,7 +217,7 @@ def _choose_standby(servers: Servers, node: Node, me: str, to: str) -> Standby:
 
 
 def _refuse_unfit(servers: Servers, node: Node, me: str, standby: Standby, source: str) -> None:
-    """Raises Refused where something would not move with the lead, or keep the old primary from following."""
+    """Raises Refused if a switchover would lose slots, block commits, or leave the old primary unable to follow."""
     to = standby.address
     slots = [
         name for (name,) in servers.ask(me, "SELECT slot_name FROM pg_replication_slots WHERE NOT temporary")

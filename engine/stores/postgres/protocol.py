@@ -88,7 +88,7 @@ class Postgres(Closing):
             task.exception()  # marks it as seen, or asyncio logs it
 
     async def _take_idle(self) -> Any:
-        """An idle connection that the server has not closed meanwhile, or None."""
+        """Takes an idle connection that the server has not closed from the pool, or returns None."""
         import psycopg
 
         while self._idle:
@@ -159,12 +159,12 @@ async def ask_once(options: Options, query: str) -> Row | None:
 
 
 def _connection_error(text: str) -> WireError | ServerError:
-    """The error that libpq's message about a failed connection stands for."""
+    """Returns ServerError if the server refused the connection, or else NotConnected, from libpq's message."""
     return (ServerError if "FATAL:" in text else NotConnected)(why_not_connected(text))
 
 
 def why_not_connected(text: str) -> str:
-    """libpq's message about a failed connection in short, with what to do where that is known."""
+    """Shortens libpq's message about a failed connection, and adds a remedy if one is known."""
     for part, advice in REFUSALS.items():
         if part in text:
             return advice.quoting(first_line(text.rpartition("FATAL:")[2]) if "FATAL:" in text else "")

@@ -134,7 +134,7 @@ class _Dataset(Dataset):
         return int(body)
 
     def may_be_held(self) -> bool:
-        """Whether all that is still awaited may be delivered to connections that broke, and come back."""
+        """Returns whether broken connections may still hold all missing messages, which would be redelivered."""
         now = time.monotonic()
         return 0 < len(self.awaited) <= sum(most for until, most in self.held if until > now)
 
@@ -227,7 +227,7 @@ class _Session(SingleConnection[Channel]):
         return None
 
     async def drain(self, channel: Channel, _: None) -> list[int]:
-        """Consumes up to a message of its own. Only a leader with a quorum confirms and delivers that one."""
+        """Consumes all messages up to an end marker that it publishes. Only a leader with a quorum delivers that."""
         dataset, end, ended = self.dataset, f"end {time.monotonic_ns()}".encode(), asyncio.Event()
 
         def receive(body: bytes) -> None:

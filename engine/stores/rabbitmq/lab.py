@@ -80,7 +80,7 @@ class Rabbitmq(System):
         return [*nodes, *mapper]
 
     def _port_mapper(self, site: Site, port: int, doors: list[Door]) -> Server:
-        """A port mapper in place of Erlang's own: it answers with the port of a node's door."""
+        """Returns a stand-in for Erlang's epmd that answers with the ports of the nodes' link proxies."""
         place = site.places[0]
         pairs = (f"{n}={d.listen.rpartition(':')[2]}" for n, d in zip(self.names, doors, strict=True))
         argv = (sys.executable, "-m", "engine.lab.serving.epmd", place.host, str(port), *pairs)
@@ -146,7 +146,7 @@ def _environ(site: Site, name: str, place: Place, port: int, members: str) -> di
 
 
 def _api(node: Server, method: str, path: str, body: Any = None, timeout: float = 3.0) -> Any:
-    """The answer of a node's HTTP API; None where it does not answer."""
+    """Calls a node's management API, and returns the JSON answer, or None on any error."""
     host, port = split_address(node.behind)
     url = f"http://{host}:{port + MANAGEMENT_OFFSET}/api/{path}"
     try:

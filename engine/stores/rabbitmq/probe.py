@@ -145,7 +145,7 @@ class _Session(ManagedSession):
         return False
 
     async def _read_greeting(self) -> bytes:
-        """The frame connection.start, which needs no login."""
+        """Returns the broker's connection.start frame, which needs no login. Raises WireError."""
         host, port, tls = self.node.host, self.node.port, self.endpoint.tls
         data = await ask(host, port, HELLO, lambda data: len(data) >= 8 + int.from_bytes(data[3:7]), tls)
         if data[7:11] != START:

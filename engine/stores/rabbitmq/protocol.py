@@ -104,9 +104,9 @@ class Channel:
     async def publish(
         self, exchange: str, key: str, body: bytes, mode: int = TRANSIENT, *, expires: bool = False
     ) -> None:
-        """Returns when the broker has confirmed the message. One that reached no queue raises NO_ROUTE.
+        """Publishes a message and waits for its confirmation. Raises ServerError (NO_ROUTE) if no queue got it.
 
-        One that `expires` is dropped when it is first in its queue, unless a consumer waits for it.
+        A message that `expires` is dropped when it is first in its queue, unless a consumer waits for it.
         """
         from pamqp.commands import Basic
 
@@ -118,7 +118,7 @@ class Channel:
         )
 
     async def take(self, queue: str) -> bytes | None:
-        """The first message, which is acknowledged only if it is returned; None if the queue is empty."""
+        """Takes the queue's first message, or returns None. It is acknowledged only if it is returned."""
         message = await _await_reply(self._channel.basic_get(queue))
         if message.delivery_tag is None:
             return None
@@ -153,7 +153,7 @@ class Channel:
         await _await_reply(self._channel.queue_delete(queue))
 
     async def ping(self) -> None:
-        """A request that the broker answers without any queue."""
+        """Checks that the broker answers, with a request that involves no queue."""
         await _await_reply(self._channel.basic_qos(prefetch_count=0))
 
     def abort(self) -> None:
@@ -161,7 +161,7 @@ class Channel:
         self._transport.abort()
 
     async def close(self) -> None:
-        """Says goodbye, so that the broker logs no warning."""
+        """Closes the channel and the connection gracefully, so that the broker logs no warning."""
         try:
             if self._connection.is_opened:
                 with suppress(WireError, TimeoutError):
@@ -175,7 +175,7 @@ class Channel:
 
 
 def server_properties(greeting: bytes) -> dict[str, Any]:
-    """What a broker says of itself in its first frame. Raises Lost."""
+    """Returns the broker's product, version and other properties from its first frame. Raises Lost."""
     from pamqp import exceptions, frame
 
     try:

@@ -66,7 +66,6 @@ class Queues:
         return bool(queue and queue.get("type") == "classic" and not _leader_of(queue))
 
     async def _newest_workload_queue(self) -> str:
-        """The name of the newest queue of a workload; "" if there is none."""
         listed = await self._list_queues(UNDER_TEST)
         return max((str(queue["name"]) for queue in listed), default="")
 
@@ -116,7 +115,7 @@ def _view_of_queue(me: str, queue: dict[str, Any]) -> View:
 
 
 def _mark_if_in_minority(view: View, queue: dict[str, Any], nodes: list[dict[str, Any]]) -> View:
-    """Marks a node as behind if it counts most nodes as down. Of two halves, the leader is not behind.
+    """Marks a node as behind if it sees most nodes as down. In an even split, the leader is not marked.
 
     With Mnesia, that can outlast the fault. The node then passes its checks, but its record of a quorum queue stays
     as it was, and may name it as the leader long after another one was elected.

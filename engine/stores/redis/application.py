@@ -69,7 +69,7 @@ class RedisLibrary(Library):
         return False
 
     def name_on(self, route: Route) -> str:
-        """Names the client: redis-py, unless it would have to choose among servers or expect another TLS name."""
+        """Returns "redis-py", or chaosboard's own client if the route has several servers or its own TLS name."""
         is_one_address = len(route.addresses) == 1 or route.sentinels or self._is_cluster
         return self.name if is_one_address and not route.connection.server_name else OWN_CLIENT
 
@@ -185,7 +185,7 @@ class _ServerSession(_Session):
             await asyncio.wait_for(self.client.aclose(), CLOSE_TIMEOUT)
 
     def reachable(self, announced: tuple[str, int]) -> tuple[str, int]:
-        """Returns the address at which this host reaches the node that announces itself so."""
+        """Maps the address that a node announces to the one at which this host reaches it."""
         node = node_at(self.dataset.target, join_address(*announced))
         return split_address(node.address) if node else announced
 

@@ -360,7 +360,7 @@ class _Session(Session):
         )
 
     def expire(self) -> None:
-        """Lets the set or queue expire, in case this process dies before it removes it."""
+        """Sets an expiry on the set or queue in the background, in case this process dies before removing it."""
         if self.expiring is None:
             self.expiring = asyncio.get_running_loop().create_task(self._expire())
 

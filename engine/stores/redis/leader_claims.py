@@ -66,7 +66,7 @@ async def _ask_role(node: Redis, slot: int) -> tuple[Claim | Silence, Info, Shar
 
 
 async def _has_the_sentinels(new: Redis, old: Redis) -> bool:
-    """Returns whether most Sentinels reach only the promoted node. Otherwise they undo the promotion."""
+    """Returns whether over twice as many Sentinels reach `new` as `old`. Otherwise they undo the promotion."""
     try:
         async with asyncio.timeout(FIND_TIMEOUT):
             return await _count_active_sentinels(new) > 2 * await _count_active_sentinels(old)

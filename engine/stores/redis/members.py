@@ -67,7 +67,7 @@ async def _read_sentinel_members(client: Redis, wanted: str) -> Membership:
 
 
 async def _has_needless_login(client: Redis) -> bool:
-    """Returns whether the Sentinel answers without the client's login. Libraries must then omit it."""
+    """Returns whether the client has a password that the Sentinel doesn't need. Libraries must omit it."""
     if not client.login[1]:
         return False
     try:

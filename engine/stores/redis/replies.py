@@ -50,7 +50,7 @@ def parse_role(reply: Any) -> Role:
 
 
 def parse_hello(message: bytes | str) -> Hello:
-    """Raises ValueError for any other message."""
+    """Parses a Sentinel's announcement. Raises ValueError for any other message."""
     host, port, sentinel_id, _epoch, service, _host, _port, _primary_epoch, *_ = decode(message).split(",")
     return Hello(join_address(host, port), sentinel_id, service)
 

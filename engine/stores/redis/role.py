@@ -25,7 +25,7 @@ async def role(client: Redis) -> Role:
 
 
 async def greet(client: Redis) -> dict[str, Any]:
-    """Returns the fields of HELLO, or none. Every user may call it, while ROLE and INFO count as @dangerous."""
+    """Returns the fields of HELLO, or {}. Every user may call it, while ROLE and INFO count as @dangerous."""
     try:
         return parse_fields(await client.call("HELLO", 2))
     except ServerError:
@@ -62,7 +62,7 @@ async def list_from_sentinel(client: Redis, *words: str) -> list[Info]:
 
 
 async def is_watched(client: Redis) -> bool:
-    """Tells whether Sentinels listen at the server. Raises WireError or ServerError."""
+    """Returns whether Sentinels monitor the server. Raises WireError or ServerError."""
     return bool((await client.call("PUBSUB", "NUMSUB", HELLO_CHANNEL))[1])
 
 

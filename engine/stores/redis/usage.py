@@ -57,7 +57,7 @@ class RedisReader(Reader[list[Info]]):
         return self.without_files(answers), why
 
     def without_files(self, answers: Mapping[str, list[Info]]) -> Volatile:
-        """Returns whose restart loses keys without persistence: the leader's, or with shards any node's."""
+        """Returns whose restart loses keys if there is no persistence: the leader's, or with shards any node's."""
         servers = _servers(answers)
         primaries = {server.get("run_id") for server in servers if server.get("role") == "master"}
         modes = set(filter(None, map(_mode, servers)))

@@ -184,7 +184,7 @@ class Connections(ABC):
     asked = ""  # the name of its node
 
     def begin(self) -> None:  # noqa: B027 - a single connection has nothing to reset
-        """Resets what was noted about the last operation. It is called before each operation."""
+        """Resets the state of the last operation, before the next one starts."""
 
     @abstractmethod
     async def to_primary(self) -> Connection:

@@ -101,7 +101,7 @@ class RoleReader:
         return leader or None
 
     def _read_term(self, data: Any, *, is_leader: bool) -> int | None:
-        """Returns the election term, which only a follower may leave out."""
+        """Returns the election term in the response, or None. Raises Lost if a leader reports no valid term."""
         if not (path := self._settings.term):
             return None
         term = str(self._find_or_raise(data, path) if is_leader else json_path.find(data, path))

@@ -48,7 +48,7 @@ class Dialect:
     scheme_of_pairs: ClassVar[str] = ""  # if text of the form `host=db port=5432` belongs to this dialect
 
     def plain(self, parts: Parts) -> Parts:
-        """Returns the URL with a scheme of the kind, and with all its hosts. Raises ValueError."""
+        """Translates the URL's parts to a scheme of the store's kind, with all its hosts. Raises ValueError."""
         return parts
 
     def for_search(self, parts: Parts) -> Parts:
@@ -63,7 +63,7 @@ def load_dialects(*, only_built_in: bool = False) -> Iterator[Dialect]:
 
 @lru_cache
 def find_dialect(scheme: str) -> Dialect:
-    """Other packages are asked only about a scheme that no built-in kind has."""
+    """Returns the URL dialect for a scheme. Plug-ins are asked only if no built-in kind has that scheme."""
     is_built_in = not scheme or any(scheme in facts.schemes for _, facts in kinds.built_in())
     dialects = load_dialects(only_built_in=is_built_in)
     return next((one for one in dialects if re.fullmatch(one.schemes, scheme)), Dialect())

@@ -40,7 +40,7 @@ def kind_of(text: str) -> str:
 
 
 def cluster_of(text: str) -> str:
-    """Returns the same text for URLs that differ only in their login, database or options. Raises ValueError."""
+    """Returns a key for the URL's cluster, whatever its login, database or options. Raises ValueError."""
     parts = _apply_dialect(syntax.split(text))
     return f"{parts.scheme} {','.join(parts.hosts)} {parts.cluster}".rstrip()
 

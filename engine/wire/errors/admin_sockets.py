@@ -6,7 +6,7 @@ from engine.wire import NotConnected
 
 
 async def connect(path: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Raises NotConnected with one text for all causes: any user can enter a path, and must not learn what is there."""
+    """Connects to a Unix socket. Raises NotConnected with one text for all causes, to hide what is at the path."""
     try:
         return await asyncio.open_unix_connection(path)
     except (OSError, ValueError):

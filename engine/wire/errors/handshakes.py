@@ -15,7 +15,7 @@ _abandoned: dict["asyncio.Task[None]", Address] = {}
 
 
 async def wait_for_room(address: Address) -> None:
-    """Waits while the server leaves too many handshakes unanswered."""
+    """Waits until fewer than MAX_ABANDONED abandoned handshakes with this server are still open."""
     loop = asyncio.get_running_loop()
     while True:
         tasks = [task for task, at in _abandoned.copy().items() if at == address and task.get_loop() is loop]

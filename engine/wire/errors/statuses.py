@@ -18,7 +18,7 @@ def cause(status: int, words: str) -> Cause:
 
 
 def telling_words(words: str) -> str:
-    """Returns only the fixed phrase by which an answer shows a rate limit, for a service that may not be quoted."""
+    """Reduces a server's message to a fixed phrase for a rate limit or nginx's 503, or "", if it may not be quoted."""
     if _LIMITED.search(words):
         return "rate limit"
     return NGINX_PAGE if NGINX_PAGE in words else ""

@@ -62,11 +62,11 @@ class Brake:
     _left_open: dict[Turn, "asyncio.Task[Any]"] = field(default_factory=dict, init=False)
 
     def ease(self) -> None:
-        """Counts the silence from now on. After a rollback, for example, the server may be back at any moment."""
+        """Restarts the count of the silence, since after a rollback, say, the server may be back at any moment."""
         self._eased_at = now_ns()
 
     async def turn(self) -> Turn:
-        """Waits while the request is held back. Pass the result to `send` at once."""
+        """Waits until the brake lets a request pass, and returns the permission, which `send` must get at once."""
         now, latest = now_ns(), self._latest
         distance = self._request_gap(now)
         if now - latest.at < distance:

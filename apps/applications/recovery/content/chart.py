@@ -81,7 +81,7 @@ def _build_series(by_test: Sequence[Sequence[RunOfTest]], above: float, period: 
 
 
 def _spread_labels(series: Sequence[Json], top: float) -> None:
-    """Puts each name as near to its last point as the other names allow."""
+    """Sets the height of each series' label: near its last point, but clear of the other labels."""
     gap, lowest = top * LABEL_GAP, 0.0
     ordered = sorted(series, key=lambda each: each["points"][-1]["y"])
     for place, each in enumerate(ordered):
@@ -91,7 +91,7 @@ def _spread_labels(series: Sequence[Json], top: float) -> None:
 
 
 def _rto_lines(figures: Figures, period: Period) -> Iterator[Json]:
-    """Yields a level line for each stretch of time with an RTO."""
+    """Yields a horizontal line for each stretch of time in which an RTO was set."""
     changes = [each for each in figures.changes_of_objectives if each.before.rto != each.after.rto]
     edges = [period.start, *(change.at for change in changes), period.end]
     limits = [*(change.before.rto for change in changes), figures.rto.limit]

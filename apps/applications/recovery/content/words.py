@@ -15,7 +15,7 @@ MAX_NAMED = 6  # days, runs or tests in one phrase
 
 
 def day_in_words(moment: datetime, period: Period) -> str:
-    """Returns `21 Dec`, with the year unless the whole period lies in it."""
+    """Returns a date such as `21 Dec`, with the year unless the whole period lies in that year."""
     day = to_local_time(moment)
     is_plain = period.first.year == period.last.year == day.year
     return f"{day.day}\N{NO-BREAK SPACE}{day:%b}" + ("" if is_plain else f" {day.year}")

@@ -26,7 +26,7 @@ LONGEST_ASSESSMENT = timedelta(days=1)  # the history of a list may begin only w
 
 
 def figures_of(entry: Target, start: datetime, end: datetime) -> parts.Figures:
-    """Returns what was true of the application with this entry service. The caller checks that the reader sees it."""
+    """Returns an application's tests, runs and findings in the period. The caller must check the reader's access."""
     members, objectives, listed = states.applications_at([entry.pk], end)[entry.pk]
     names, limits = history.names_at(entry, end), ObjectivesOverTime(entry.pk)
     in_period = results_between(start, end).filter(test__test_list__entry=entry)

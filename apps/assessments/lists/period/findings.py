@@ -26,7 +26,7 @@ STATE_AFTER: dict[str, str] = {
 
 
 def findings_between(services: Collection[int], start: datetime, end: datetime) -> list[FindingInPeriod]:
-    """Returns the findings on these services that were not closed in the period, the worst first."""
+    """Returns the findings on these services that were open or accepted at any time in the period, worst first."""
     rows = Finding.objects.filter(~Q(closed_at__lt=start), target__in=services)
     events = FindingEvent.objects.filter(finding__in=rows, kind__in=STATE_AFTER, at__lt=end)
     histories = defaultdict(list)

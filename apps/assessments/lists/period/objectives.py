@@ -33,7 +33,6 @@ def meets_objective(result: ListedResult, key: str, limits: Objectives) -> bool 
 
 
 def judge_objectives(tests: Sequence[StateOfTest], limits: Objectives) -> dict[str, StateOfObjective]:
-    """Returns the state of each objective by its key, from the states of the application's tests."""
     return {key: _judge_objective(key, tests, limits) for key in KINDS}
 
 

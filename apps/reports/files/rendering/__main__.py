@@ -45,7 +45,7 @@ def answer_requests(pango: str) -> None:
 
 
 def limit_process() -> None:
-    """Makes this process the first to yield a core or memory."""
+    """Lowers this process's priority, limits its memory, and makes it the first victim of the OOM killer."""
     os.nice(NICENESS)
     with suppress(ValueError, OSError):  # the limit is lower already
         resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY, MAX_MEMORY))

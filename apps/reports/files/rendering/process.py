@@ -132,7 +132,7 @@ def _find_or_start_renderer(pango: str) -> Renderer:
 
 @contextmanager
 def take_turn() -> Iterator[None]:
-    """Waits for earlier PDFs, unless the caller has the turn already. Raises Busy.
+    """Waits until earlier PDFs are done, and keeps later ones waiting during the block. It can be nested. Raises Busy.
 
     Take it before collecting much data, so that waiting requests cost no processor time and no memory.
     """

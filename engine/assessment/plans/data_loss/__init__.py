@@ -47,7 +47,7 @@ class Guard:
     def mark_or_drop(
         self, steps: Sequence[Step], not_tested: Sequence[NotTested] = ()
     ) -> tuple[tuple[Step, ...], tuple[NotTested, ...]]:
-        """Marks the steps that can destroy data if that is allowed. Otherwise their questions become gaps."""
+        """Marks each step that can destroy data. Without consent, lists its risky questions as not tested."""
         kept, gaps = [], list(not_tested)
         for step in steps:
             risks = list(self._risks(step))
@@ -86,7 +86,7 @@ class Guard:
 
 
 def mark_stateless(services: Sequence[Target], names: Collection[str]) -> tuple[Target, ...]:
-    """Returns the services, of which those with these names are stateless. Raises BadInput for an unknown name."""
+    """Returns the services, with those in `names` marked as stateless. Raises BadInput for an unknown name."""
     known = [service.name for service in services]
     if unknown := [name for name in names if name not in known]:
         why = f"There is no service {unknown[0]}. The services are {join(known)}."

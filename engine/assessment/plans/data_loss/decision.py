@@ -42,7 +42,7 @@ class Risk(NamedTuple):
 
 
 def is_store(service: Target) -> bool:
-    """Sentinels and simulated nodes hold no data, and an HTTP service must describe its requests."""
+    """Returns whether the service is a store with a known client. Sentinels and simulated nodes are not."""
     has_data = not service.connection.sentinel and service.kind != SIMULATED
     return has_data and service.kind in CLIENTS and not lacks_requests(service)
 
@@ -104,7 +104,7 @@ def _is_cache(store: Target, live: bool) -> bool:
 
 
 def _why_store_at_risk(service: Target, question: str, fault: Fault, verb: str, live: bool) -> str:
-    """Returns a sentence unless the store's servers and storage show that its data survives the fault."""
+    """Returns why the fault may destroy the store's data, or "" if the data is known to survive."""
     if FaultTrait.DROPS_UNSYNCED in fault.traits:
         return "It discards all that is not synced to disk."
     if FaultTrait.STALLS_DISK in fault.traits:
@@ -150,8 +150,9 @@ def _why_untyped_store(service: Target, live: bool) -> str:
 
 
 def _why_too_many(fault: Fault, service: Target) -> str:
-    """Returns a sentence if the fault kills most nodes, or the only server. No setting proves that a cluster forms again,
-    or that a server without a log repairs its files.
+    """Returns why the kill is risky if it hits most nodes or the only server, or else "".
+
+    No setting proves that a cluster forms again, or that a server without a log repairs its files.
     """
     if len(service.nodes) > 1:
         is_majority = 2 * fault.max_nodes(service) > len(service.nodes)

@@ -19,7 +19,7 @@ def plan_node_kills(subject: Subject, nodes: str, usual: float, until: Until) ->
 
 
 def fault_to_stop_all(service: Target) -> tuple[str, Json]:
-    """Returns the fault that keeps all nodes down, with its parameters. A workload replaces a stopped pod."""
+    """Returns the kind and parameters of a fault that keeps all nodes down. Managed pods are scaled to 0."""
     if any(driver.is_replaced(node) for node in service.nodes[:1] if (driver := control(node))):
         return "scale", {"nodes": "one", "replicas": 0}
     return "stop", {"nodes": "all"}

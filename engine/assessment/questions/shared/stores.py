@@ -13,7 +13,7 @@ from engine.target.capabilities import Follow, Lock, Sessions
 
 
 def is_written(subject: Subject) -> bool:
-    """Returns whether the service is a store that these questions know, and a journey may write to it."""
+    """Returns whether the service is a store that can be locked, and a journey may write to it."""
     is_known = any(not why_not_supported(node, Lock) for node in subject.service.nodes[:1])
     return is_known and subject.has_callers and any(journey.changes_data for journey in subject.journeys)
 

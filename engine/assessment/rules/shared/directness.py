@@ -2,5 +2,5 @@
 
 
 def directness_by(*merits: bool) -> int:
-    """Gives a fault one point for each merit that it has."""
+    """Returns the number of true `merits`. Of several faults, a finding quotes the one with the most."""
     return sum(merits)

@@ -40,7 +40,7 @@ class Wrong(NamedTuple):
 def _select_wrong_passes(
     observation: Observation, kind: str, is_own: Callable[[WrongMark], bool]
 ) -> list[Wrong]:
-    """Returns the wrong passes of each effect, the most first. Marks still arriving are late, and not lost."""
+    """Returns the lost or duplicated passes that `is_own` selects, by effect, the largest group first."""
     selected = []
     reports_allowed = kind == LOST and observation.plan.objectives.limits_loss  # as a risk
     for journey in observation.journeys:
@@ -63,7 +63,7 @@ def during_fault(observation: Observation, kind: str) -> list[Wrong]:
 
 
 def without_fault(observation: Observation, kind: str) -> list[Wrong]:
-    """Returns the wrong passes from before the run's first fault, but only for that fault's observation."""
+    """Returns the passes lost or duplicated before any fault. Only the run's first fault reports them."""
     first = observation.result.faults[0]
     stands_for_it = (
         observation.has(Trait.DEPLOYS) and observation.step.question(first.id) == observation.question
@@ -82,7 +82,7 @@ def caused_by_fault(observation: Observation, kind: str, history: History) -> li
 
 
 def _most_by_chance(observation: Observation, wrong: Wrong, kind: str, history: History) -> float:
-    """Returns the most marks that the rate before the faults explains: their mean and three standard deviations."""
+    """Returns how many wrong passes chance explains: the mean without faults plus three standard deviations."""
     names = wrong.journey.name, wrong.effect.name
     earlier = sum(
         each.number
@@ -126,7 +126,7 @@ def finding_from_marks(service: str, sentence: str, wrong: list[Wrong]) -> Found
 def clear_counted_effects(
     observation: Observation, kind: str, *, blamed_elsewhere: bool = False
 ) -> Iterator[Outcome]:
-    """Clears each effect that was counted in enough passes, and has no wrong marks of that kind."""
+    """Yields Clear for the effects that were counted in enough passes and had no wrong pass of this `kind`."""
     if why := why_effects_unread(observation):
         yield NotMeasured(why, remedy_for_unread(observation), is_inconclusive=True)
         return

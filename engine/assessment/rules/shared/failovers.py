@@ -43,7 +43,7 @@ def check_failover(observation: Observation) -> Outcome | None:
 
 
 def check_quick_restart(observation: Observation) -> Outcome | None:
-    """Returns a gap if the supervisor delayed the leader's restart, so that the run tested a failover instead."""
+    """Returns NotMeasured if the supervisor delayed the leader's restart, so that no quick restart was tested."""
     fault = observation.fault
     if fault.started_by_rollback or (down := (fault.ended_at or 0.0) - fault.injected_at) < BACK_OFF:
         return None

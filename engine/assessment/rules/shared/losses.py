@@ -60,13 +60,13 @@ def losses_by_cause(observation: Observation, history: History) -> dict[Cause, L
 
 
 def clear_unblamed(observation: Observation, losses: dict[Cause, Loss]) -> Iterator[Outcome]:
-    """Clears the effects for a rule that caused none of the losses. Jobs that were never taken clear nothing."""
+    """Yields Clear for the effects whose losses, if any, another rule reports. Waiting jobs clear nothing."""
     is_explained = bool(losses) and losses.keys() <= {Cause.FORGOTTEN, Cause.DROPPED}
     return effect_rules.clear_counted_effects(observation, LOST, blamed_elsewhere=is_explained)
 
 
 def compare_with_objectives(observation: Observation, found: Found) -> Found:
-    """Turns the finding of a loss into a risk if the objectives allow that loss. Queued work is no such loss."""
+    """Turns the finding of a loss into a risk if the objectives allow that loss and no work is still queued."""
     loss, limits = objective_figures.loss_under([observation]), observation.plan.objectives
     has_queued = any(effect.stalled for journey in observation.journeys for effect in journey.whole.effects)
     if has_queued or not (loss.writes and limits.allows_loss(loss.writes, loss.seconds)):
@@ -116,9 +116,7 @@ def _blame(observation: Observation, wrong: Wrong) -> tuple[Cause, str]:
 
 
 def _blame_at_store(observation: Observation, wrong: Wrong, workers: list[str]) -> tuple[Cause, str]:
-    """Returns the cause and the service for a loss under a fault on a store's nodes. The store is blamed only for writes
-    that it is known to have had.
-    """
+    """Returns the cause of a loss and the service to blame. The store is blamed only for writes that it had."""
     store, has_ended = observation.dependency, may_forget(observation)
     if has_ended and wrong.effect.vanished and wrong.effect.store in ("", store):
         return Cause.FORGOTTEN, store
@@ -160,14 +158,14 @@ def _has_failed_jobs(observation: Observation, wrong: Wrong, worker: str) -> boo
 
 
 def _was_acknowledged(observation: Observation, wrong: Wrong, workers: list[str]) -> bool:
-    """Returns whether the user's answer implies the store's. It doesn't if the write may follow later."""
+    """Returns whether a successful request implies that a volatile store had acknowledged the write."""
     is_destination = wrong.effect.store == observation.dependency
     may_follow = is_destination and bool(workers or wrong.effect.usual_delay)
     return _is_volatile(observation) and not may_follow
 
 
 def _is_volatile(observation: Observation) -> bool:
-    """Returns whether a node's end can cost acknowledged writes. At a broker, the sender decides on that."""
+    """Returns whether the dependency can lose acknowledged writes when a node ends. Clusters and brokers can."""
     service = paths.service(observation.plan, observation.dependency)
     kind, store = kinds.facts_of(service.kind), Store(observation.result, service.kind, service.name)
     settings = (setting for each in kind.safeguards if "crash" in each.against for setting in each.settings)

@@ -36,9 +36,7 @@ def first_dissent(observation: Observation, cluster: Cluster, *nodes: str | None
 
 
 def has_needless_election(observation: Observation, cluster: Cluster) -> bool:
-    """Returns whether an election was needless. One may get around a bad link while that lasts, but a follower that is
-    cut off calls for none.
-    """
+    """Returns whether the cluster held a needless election. A single one to get around a bad link is fine."""
     if not (cluster.elections and cluster.leader):
         return False
     if cluster.elections > 1 or observation.has(Trait.ISOLATES):

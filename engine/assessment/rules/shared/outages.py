@@ -11,7 +11,7 @@ from engine.formats import text
 
 
 def optional_call(observation: Observation, journey: Seen) -> paths.Call | None:
-    """Returns the call that should have kept the fault from the journey."""
+    """Returns the first optional call between the journey and the fault, or None if all are required."""
     return paths.first_optional(observation.plan, observation.chain(journey) or [])
 
 

@@ -45,7 +45,7 @@ def list_clean_runs(checks: Sequence[Checked]) -> tuple[CleanRun, ...]:
 
 
 def _clean_runs_by_effect(observation: Observation, cleared: Cleared, journey: Seen) -> Iterator[CleanRun]:
-    """Yields a clean run for each effect. Any loss keeps it from clearing losses, whoever is now blamed."""
+    """Yields a clean run for each counted effect. An effect with any loss clears no finding about losses."""
     result = observation.result
     pulses = {f.id: f for f in result.faults if observation.step.question(f.id) == observation.question}
     for effect in (each for each in journey.whole.effects if each.name in cleared.effects):

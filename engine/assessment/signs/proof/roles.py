@@ -39,7 +39,7 @@ def role_to_repeat(roles: Sequence[str], fault: Fault, node_count: int) -> str:
 
 
 def aim_at_role(selection: Sequence[str], role: str, node: str = "") -> list[str]:
-    """Returns the selection that hits the role now, if chance or the name `node` had chosen its node."""
+    """Returns a node selection that hits `role`, if the old one chose by chance or named `node`."""
     if role == FOLLOWER:
         return [ANY_FOLLOWER] if list(selection) == [ANY_NODE] else list(selection)
     is_incidental = len(selection) == 1 and (selection[0] == node or is_by_chance(selection[0]))

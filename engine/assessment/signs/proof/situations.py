@@ -51,12 +51,12 @@ MANY = 20  # the same for the operations of a workload, which has several client
 
 
 def get_situation(name: str) -> Situation:
-    """Returns the situation with this name. No run meets one of a later version, so only repeats close that."""
+    """Returns the situation with this name. An unknown name gets a placeholder that no run can meet."""
     return SITUATIONS.get(name, Situation("the same situation", 1))
 
 
 def situation_needed(finding: Finding) -> str:
-    """Returns the situation that the finding depends on, or "". It is inferred for those of earlier releases."""
+    """Returns what a fault must coincide with to show the finding, such as `write`, or ""."""
     if finding.situation is not None:
         return finding.situation
     traits = questions.get_question(finding.question).traits
@@ -64,7 +64,7 @@ def situation_needed(finding: Finding) -> str:
 
 
 def infer_situation(finding: Finding, observation: Observation) -> str:
-    """Returns the situation in which this fault has shown the finding."""
+    """Returns what the fault had to coincide with to show the finding, such as `job`, or ""."""
     if observation.step.writes_data:
         return _infer_for_store(finding, observation)
     if not _is_of_data(finding) or observation.traits & ARRANGED:

@@ -41,7 +41,7 @@ class Proof:
 
     @property
     def _is_recreated(self) -> bool:
-        """Returns whether the passes met the situation often enough, and rule out luck if the defect hid in it before."""
+        """Returns whether the passed runs met the situation often enough, even for a defect that shows rarely."""
         if self._met < situations.get_situation(self.situation).times:
             return False
         alike = [trial for trial in self._earlier if trial.is_shown or trial.met]
@@ -50,7 +50,7 @@ class Proof:
 
     @property
     def _is_beyond_luck(self) -> bool:
-        """Returns whether so many runs passed that luck is unlikely. Runs with a burst don't set the usual chance."""
+        """Returns whether so many runs passed that luck is unlikely, judging by earlier runs without a burst."""
         return (
             chance_of_luck([trial for trial in self._earlier if not trial.has_burst], len(self.passes))
             < MAX_LUCK

@@ -138,7 +138,7 @@ class DataDisk(Aside):
         return bool(loops.places(self.folder, pid))
 
     def leftover(self) -> str:
-        """Says what is still mounted or attached; empty if nothing is."""
+        """Describes what is still mounted or attached of the disk image, or returns ""."""
         if places := loops.places(self.folder):
             return f"a disk image is still mounted on {places[-1]}"
         for folder in (self.folder, self._leaving):
@@ -149,7 +149,7 @@ class DataDisk(Aside):
     # Onto the image
 
     def prepare(self, node: str) -> None:
-        """Tries all that the file system must support, before the node is stopped. Raises Refused."""
+        """Creates the fault's folder and tests the file system's features before the node is stopped. Raises Refused."""
         self.begin()
         self.disk.mkdir()
         self.copy.mkdir()
@@ -237,7 +237,7 @@ class DataDisk(Aside):
         return self.directory.with_name(f"{self.directory.name}.after-power-failure-{fault[:8]}")
 
     def give_up(self, fault: str) -> None:
-        """Saves the current files beside the directory, and returns to those from before the run."""
+        """Saves the files on which the node didn't start beside the directory, and returns to those from before the run."""
         copy_directory(self._data, self.saved(fault))
         self._unmount()
         self.image.rename(self.failed(fault))

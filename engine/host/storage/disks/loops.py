@@ -90,7 +90,7 @@ def freeze(place: Path, image: Path) -> None:
 
 
 def thaw(place: Path, image: Path) -> None:
-    """Lets the writes to `image` go on, and leaves any other file system alone. It touches no file there."""
+    """Unfreezes the file system at `place` if it is that of `image`. It touches no file there."""
     with _open_directory(place) as descriptor:
         try:
             if _is_on(descriptor, image):

@@ -134,7 +134,7 @@ def _path(place: Sequence[str]) -> str:
 
 
 def _condition(sign: signs.Sign) -> str:
-    """Returns a condition on that field which a good answer meets."""
+    """Returns a JMESPath condition on the sign's field that only a good answer meets."""
     path, value, operator = _path(sign.place), sign.value, "==" if sign.is_good else "!="
     if sign.kind == "error":
         return f"!({path})" if "." in path else f"!{path}"
@@ -144,9 +144,9 @@ def _condition(sign: signs.Sign) -> str:
 
 
 def _title(reply: Reply, typed: Collection[str]) -> str:
-    """Returns the start of the page's title, which a login page or an error page in its place would lack.
+    """Returns the start of the page's title or its heading, which a login or error page would lack, or "".
 
-    A title of one part may be that of all pages, so the heading comes before it.
+    A title of one part may be that of all pages, so the heading is preferred to it.
     """
     title = re.search(r"<title>\s*([^<&\d]{3,60}?)\s*(</title>|\s[-|:–—·»]+\s)", reply.text[:20_000])
     is_plain = not title or title[2] == "</title>"
@@ -196,7 +196,7 @@ def is_waiting(reply: Reply) -> bool:
 
 
 def polling_conditions(earlier: Reply, last: Reply) -> Json:
-    """Returns the keys that poll until the answer is like `last`, or else no longer like `earlier`."""
+    """Returns request settings that poll until a job is done, as two recorded answers show its state."""
     state = state_of(last)
     if state and not is_waiting(last):
         return {"poll": POLL, "check": f"{state[0]} == `{orjson.dumps(state[1]).decode()}`"}

@@ -49,7 +49,7 @@ class Recorded:
 
 
 def mark(recorded: Sequence[Recorded]) -> None:
-    """Joins each redirect with the request that followed it, and says which others are skipped."""
+    """Joins redirects to their requests, and sets `skipped` on repeats, previews and telemetry."""
     listed = join_redirects(recorded)
     for i, one in enumerate(listed):
         later = listed[i + 1 : i + WINDOW]
@@ -59,7 +59,7 @@ def mark(recorded: Sequence[Recorded]) -> None:
 
 
 def join_redirects(recorded: Sequence[Recorded]) -> list[Recorded]:
-    """Returns the requests that remain, also the failed ones."""
+    """Merges each request with those that followed its redirects, and returns the rest, even failed ones."""
     listed = [one for one in recorded if one.skipped in ("", FAILED)]
     for i, one in enumerate(listed):
         if not one.skipped:
@@ -91,7 +91,7 @@ def _follow_redirects(one: Recorded, later: Sequence[Recorded]) -> None:
 
 
 def _is_repeated(one: Recorded, later: Sequence[Recorded]) -> bool:
-    """Returns whether the same is read again before any change. If it wasn't ready, the later request polls."""
+    """Returns whether this read is repeated before any write. If it awaited a job, makes the repeat poll."""
 
     def key(call: Call) -> tuple[str, str, str | None]:
         return call.method, _CACHE_BUSTER.sub("", call.url), call.body

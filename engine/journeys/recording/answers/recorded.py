@@ -126,7 +126,7 @@ def _was_read(one: Recorded, earlier: Sequence[Recorded]) -> bool:
 
 
 def _search_texts(one: Recorded, earlier: Sequence[Recorded]) -> None:
-    """Adds the values that stand in a script, a link or an attribute to the offers of the latest such answer."""
+    """Finds the request's ids and tokens in the text of earlier answers, and notes how to extract them."""
     named = {text for other in earlier if other.call.answer for text in other.call.answer.offers.values()}
     made = next((i for i, other in enumerate(earlier) if other.writes and not other.draft.has_password), None)
     for value in one.values:

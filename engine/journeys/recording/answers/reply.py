@@ -48,7 +48,6 @@ def is_random(text: str) -> bool:
 
 
 def looks_like_id(word: str) -> bool:
-    """Returns whether a part of a URL or a page looks like an id."""
     return bool(re.fullmatch(r"(?!v\d$).*\d.*|[A-Z]{5,}", word)) or is_random(word)
 
 
@@ -102,7 +101,7 @@ class Reply:
 
     @cached_property
     def content(self) -> Content:
-        """Returns only what the answer reports, since a replay has no undisturbed answer to compare it with."""
+        """Returns the answer's data and error messages, which is all that a replay can judge it by."""
         return Content(
             data=self.data, messages=signs.messages(self.text, self.page) if self.data is None else []
         )

@@ -19,7 +19,7 @@ def correct_kept_values(script: Script, seen: Seen) -> list[Problem]:
 
 
 def add_polling(script: Script, seen: Seen) -> list[Problem]:
-    """After a 202, lets the request poll that found the work not done."""
+    """Makes each read after a 202 poll if it found the work unfinished. Returns notes on the changes."""
     accepted = next((i for i, reply in seen.replies.items() if reply.status == 202), len(script.drafts))
     notes = []
     for i, reply in seen.replies.items():
@@ -42,7 +42,7 @@ def add_polling(script: Script, seen: Seen) -> list[Problem]:
 
 
 def require_likeness(script: Script, seen: Seen, mark: str) -> None:
-    """Asks each request that says nothing of its answer for one like that of a good pass."""
+    """Gives each request without conditions on its answer some that this good pass's answer meets."""
     typed = [
         mark,
         *(
@@ -63,7 +63,7 @@ def require_likeness(script: Script, seen: Seen, mark: str) -> None:
 
 
 def loosen_conditions(script: Script, seen: Seen, mark: str) -> list[Problem]:
-    """Accepts an answer that differs from the recorded one, but shows no sign of a refusal."""
+    """Relaxes the journey where an answer differs from the recorded one but is no refusal. Returns notes."""
     reply = seen.refusal
     if seen.failed is None or not reply:
         return []
@@ -93,7 +93,7 @@ def loosen_conditions(script: Script, seen: Seen, mark: str) -> list[Problem]:
 
 
 def refetch_token_each_pass(script: Script, seen: Seen) -> list[Problem]:
-    """Lets each pass fetch a token that the setup got, where a second pass of one login can't use it again."""
+    """Adds a step that fetches a single-use token anew, which the login got only once. Returns notes."""
     if seen.failed is None or seen.failed < len(script.setup):
         return []
     draft = script.drafts[seen.failed]

@@ -15,7 +15,7 @@ _ID = re.compile(r"\d+|[\da-f-]{20,}")
 
 
 def correct_sources(script: Script, seen: Seen) -> Iterator[Problem]:
-    """Replaces each guess of where an answer has a value, and each place that was wrong."""
+    """Corrects where the journey extracts each value if that was guessed or wrong, and yields notes."""
     for i, reply in seen.replies.items():
         draft = script.drafts[i]
         for name, expression in list(draft.keep.items()):
@@ -61,7 +61,7 @@ def _first_use(script: Script, name: str) -> Value | None:
 
 
 def _guess_source(script: Script, name: str, reply: Reply, mark: str) -> str:
-    """Returns the field of that name, or else the part of a link or the header that fits the value's use."""
+    """Returns an expression that most likely extracts the value `name` from the answer, or ""."""
     use = _first_use(script, name)
     if kept.kind_of(name) == "token":
         named = (o for o in reply.offers if kept.kind_of(o.name) == "token" and not kept.CSRF.search(o.name))

@@ -35,7 +35,7 @@ def _normalize_name(name: str) -> str:
 
 
 def offers_named_like(value: Value, script: Script, seen: Seen, before: int) -> Iterator[tuple[Draft, Offer]]:
-    """Yields what the answers to the requests `before` have under a name like that of `value`, latest first."""
+    """Yields the values named like `value` in the answers before position `before`, the latest first."""
     for i in sorted((i for i in seen.replies if i < before), reverse=True):
         offers = [
             offer
@@ -96,7 +96,7 @@ def is_typed_in(page: Reply, offer: Offer) -> bool:
 
 
 def _in_link(script: Script, seen: Seen, position: int, value: Value, text: str) -> tuple[int, Offer] | None:
-    """Finds the live id of what a step has created, or a token in the form's action, and its request's position."""
+    """Finds a pasted id's or token's live value in an earlier answer. Returns that position and value."""
     draft = script.drafts[position]
     for i in sorted((i for i in seen.replies if i < position), reverse=True):
         source, reply, offer = script.drafts[i], seen.replies[i], None

@@ -48,7 +48,7 @@ class Choice(NamedTuple):
 
 
 def choices(script: Script, seen: Seen) -> Iterator[Choice]:
-    """Yields values of a refused request to make unique: those the answer names, identifiers, all texts, then each."""
+    """Yields groups of a refused request's values to try making unique, the likeliest conflict first."""
     reply = seen.refusal
     if seen.failed is None or not reply or not (reply.status in CONFLICTS or reply.status < 400):
         return

@@ -62,7 +62,7 @@ async def search(document: Json, sender: Passes, good: Sequence[Played]) -> Arri
 
 
 def has_one_id(passes: Sequence[Played], position: int) -> bool:
-    """Returns whether the answers to that request name the same thing in all passes."""
+    """Returns whether the request at `position` got the same id in its answer in every pass."""
     offers = [_id_in(played.seen.replies[position], [played.values]) for played in passes]
     return all(offers) and len(set(offers)) == 1
 
@@ -92,7 +92,7 @@ def _redirect_paths(draft: Draft, reply: Reply, values: templates.Values) -> lis
 def merge_effects(
     own: Sequence[Json], found: Sequence[Json], *, are_guesses: bool
 ) -> tuple[list[Json], list[Json]]:
-    """Returns the journey's effects that stay, and the new ones. A guess yields its place and name to a find."""
+    """Returns the journey's data checks that stay, and the `found` ones to add. Those replace guesses."""
     names = {source_of(effect): effect["name"] for effect in own}
     if not are_guesses:
         stay, new = [*own], [effect for effect in found if source_of(effect) not in names]

@@ -82,7 +82,7 @@ class PageSearch:
         return answer
 
     async def _page_of_pass(self, request: Request) -> Place | None:
-        """Returns the place if the page shows its pass, but not an unplayed one: a search page repeats any word."""
+        """Returns the page as a place to check if it shows a real pass, but does not echo a made-up one."""
         used = {*templates.names(request.url)}
         answer = await self._get(request, self._passes[0])
         marked = [t for t in self._traces if not t.by and t.values[0] in answer.text.lower()]
@@ -133,7 +133,7 @@ class PageSearch:
         return None
 
     def _field(self, trace: Trace, rows: list[Any], request: Request) -> str | None:
-        """Returns the field that has the passes. A short id counts only under a fitting name, or in its own list."""
+        """Returns the field of a list's rows that identifies the passes, or None. A short id needs a fitting name."""
         found = [(path, value) for row in rows for path, value in cells(row)]
         if not trace.is_distinct:
             is_own = any(

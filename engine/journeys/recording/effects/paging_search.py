@@ -142,7 +142,7 @@ class PagingSearch:
     async def _names(
         self, url: str, own: Sequence[str], usual: Sequence[str], value: str
     ) -> AsyncIterator[str]:
-        """Yields the URL's `own` names, then the `usual` ones, unless one request shows that the server ignores them all."""
+        """Yields parameter names to try: the URL's `own`, then the `usual` unless the server ignores them all."""
         for name in own:
             yield name
         others, with_all = [name for name in usual if name not in own], url
@@ -153,7 +153,7 @@ class PagingSearch:
                 yield name
 
     async def _try_paging_by_id(self, url: str) -> Way | None:
-        """Tries paging by the last entry's id. A server whose next page repeats that entry is left out."""
+        """Tries paging by the last entry's id. Returns None if the next page repeats that entry."""
         if not isinstance(first := self._rows[0], dict) or type(first.get("id")) not in (str, int):
             return None
         value = templates.in_url(first["id"]).decode()

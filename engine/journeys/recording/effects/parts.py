@@ -48,11 +48,11 @@ class Trace:
 
     @property
     def keys(self) -> Json:
-        """Returns the keys with which an effect finds passes by this trace."""
+        """Returns the settings that make a data check find passes by this mark or id."""
         return {"by": self.by} if self.by else {}
 
     def within(self, value: Any) -> set[str]:
-        """Returns those of its values that `value` has. A short id must be the whole of it."""
+        """Returns the marks or ids that occur in `value`. A short id must be all of `value`."""
         parts = list(server_ids.scalars(value))
         if not self.is_distinct:
             return {*self.values} & {*parts} if len(parts) == 1 else set()

@@ -127,7 +127,7 @@ class _Accounts:
 
 
 def _repeatable(visit: Visit, harms: dict[Exchange, str]) -> list[Exchange]:
-    """Returns each harmless action of the visit once, with its reads, but not those that check a removal."""
+    """Returns the test's requests that a journey may repeat: each harmless action once, with its reads."""
     kept: list[Exchange] = []
     done, read, is_removed = set[object](), dict[str, str](), False
     for one in visit:
@@ -166,7 +166,7 @@ def _variant(action: Exchange) -> object:
 
 
 def _with_needs(chosen: Sequence[Exchange], harms: dict[Exchange, str]) -> list[Exchange]:
-    """Adds the requests of any test that gave the chosen ones a session, a token or a thing."""
+    """Returns the chosen requests plus those, of any test, that gave them a session, a token or an id."""
     kept = list(chosen)
     for one in kept:  # it grows meanwhile
         before = [other for other in kept if other.number < one.number]
@@ -231,7 +231,7 @@ class _Candidate:
 
     @property
     def merit(self) -> tuple[bool, bool, bool]:
-        """Returns a sort key. The best tests its own actions, needs nothing left out, and looks at the result."""
+        """Returns a sort key: whether the last action is the test's own, none is left out, and its result is read."""
         last = next((one for one in reversed(self.steps) if one.is_action), None)
         is_subject = last in self.visit and last.phase != exchanges.SETUP if last else False
         is_whole = all(
@@ -241,7 +241,7 @@ class _Candidate:
         return is_subject, is_whole, looks
 
     def continues(self, other: "_Candidate") -> bool:
-        """Returns whether it has the other's actions and more that no id links to them, as a checkout to its cart."""
+        """Returns whether this test carries the other's actions further, as a checkout does with a cart."""
         more = [one for one in self.steps if one.is_action and one.shape not in other.actions]
         is_linked = any(maker.shape in other.actions for one in more for maker in one.makers.values())
         makes_first = any(
@@ -253,7 +253,7 @@ class _Candidate:
         return {*other.actions} < {*self.actions} and (makes_first or not is_linked)
 
     def paste(self) -> Paste:
-        """Returns the requests as a paste. A new thing's name differs in each pass, unless others go into it."""
+        """Returns the test's requests for import, and marks the names that must be new in each pass."""
         paste = har.paste_of([replace(one.recorded) for one in self.kept])
         paths = [one.recorded.draft.resource for one in self.steps if one.is_action]
         names = {

@@ -108,7 +108,7 @@ def _kill(process: psutil.Process) -> bool:
 
 
 def _describe_test(processes: Sequence[int], connection: int) -> Json:
-    """Returns a request's HAR fields for its test. The outermost process knows it: a browser's may be old."""
+    """Returns HAR fields that name the running test. It asks outer processes first: a browser may be stale."""
     found = next(filter(None, (live_environment.read(pid, (PYTEST, WORKER)) for pid in processes[::-1])), {})
     test, _, phase = found.get(PYTEST, "").rpartition(" ")
     fields = {

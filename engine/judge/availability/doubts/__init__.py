@@ -34,7 +34,7 @@ class Doubts:
 
     @classmethod
     def of(cls, run: Recording, judge: Callable[[Recording], Result]) -> "Doubts":
-        """Finds whether an overloaded host puts checks in doubt, and if so analyzes the run at best."""
+        """Finds whether this host was overloaded, and if so analyzes the run as if doubtful checks had passed."""
         notes = (event.data for event in run.events if event.kind == "note")
         if evidence := next((note["ended_by_overload"] for note in notes if "ended_by_overload" in note), ""):
             return cls(None, f"this host was overloaded ({evidence})")
@@ -48,7 +48,7 @@ class Doubts:
         return cls()
 
     def excused(self, judgements: Sequence[Judgement], met: Result) -> list[Judgement]:
-        """Returns the judgements without a failure that is in doubt. `met` has the recoveries of the run."""
+        """Returns the judgements, with failures that host overload may explain made inconclusive. `met` is the result."""
         if self.best is None:
             return list(judgements)
         certain = {j.name: j for j in self.best.expectations if j.verdict is Verdict.VIOLATED}
@@ -61,7 +61,7 @@ class Doubts:
         ]
 
     def _excuse_failure(self, seen: Judgement, certain: Judgement | None, met: Result) -> Judgement:
-        """Makes a failure inconclusive unless the run fails at best too, and then words it by that best case."""
+        """Makes a failure inconclusive unless it is `certain`: it remains if all doubtful checks succeeded."""
         if certain is None:
             self._has_excused = True
             measured = END_IN_DOUBT if seen.measured == NOT_RECOVERED else "not tested"
@@ -77,7 +77,7 @@ class Doubts:
         return replace(certain, headline=certain.headline.replace(certain.measured, took, 1), measured=took)
 
     def marked(self, seen: Result) -> Result:
-        """Returns the result with `in_doubt` on each doubtful recovery, and without an impact that is in doubt."""
+        """Returns the result with recoveries that host overload may explain marked, and such impacts removed."""
         if (best := self.best) is None:
             return replace(seen, doubt=self.reason)
         probes = {own.probe: own for own in best.probes}
@@ -106,7 +106,7 @@ def hidden_failure(run: Recording, judge: Callable[[Recording], Result]) -> Judg
 
 
 def with_bound(judgement: Judgement, met: Result) -> Judgement:
-    """Marks a passed recovery time that is only a bound, since the other parts of a report do so too."""
+    """Adds "at most" or "at least" to a passed recovery time that is only a bound."""
     subject, _, name = judgement.name.rpartition(": ")
     if (
         judgement.verdict is not Verdict.HELD
@@ -131,7 +131,7 @@ def _is_in_doubt(judgement: Judgement, met: Result) -> bool:
 
 
 def _mark_if_in_doubt(seen: Recovery, best: Recovery | None) -> Recovery:
-    """Marks a recovery as in doubt if it differs from the one at best, whose time is then its lower bound."""
+    """Marks a recovery as in doubt if it differs from the best case, whose time is then its lower bound."""
     best = best or Recovery()
     took, at_best = seen.time_to_recover_from_injected, best.time_to_recover_from_injected
     if took is None or at_best is None:

@@ -91,7 +91,7 @@ class BestCase(Assumed):
 
     @cached_property
     def readings(self) -> dict[str, Readings]:
-        """Returns the readings at best. `passes` stay as they were, since the effects are counted by them."""
+        """Returns the readings as if the doubtful checks had succeeded. `passes` stay as measured, for data checks."""
         found = super().readings
         for i, state in enumerate(self.journeys):
             found[state.name] = readings(
@@ -147,7 +147,7 @@ class BestCase(Assumed):
         return sort_by_time(np.concatenate((kept, succeeded)))
 
     def _late_above(self, baseline: Integers) -> float:
-        """Returns the latency from which an answer is late. After a quiet baseline that is unknown, so infinite."""
+        """Returns the latency in ns above which an answer is late. Infinite unless the baseline was overloaded."""
         slow = float(np.quantile(baseline, 0.9))
         return max(2 * slow, slow + MIN_DELAY) if self._was_overloaded_before else np.inf
 

@@ -9,7 +9,7 @@ NO_BODY = "no-body"  # the response has nothing to cut
 
 
 def is_unverified_cut(result: CallResult) -> bool:
-    """Returns whether a cut response left open if the caller takes a part of it for the whole."""
+    """Returns whether it is unknown if the caller mistakes a cut-off response for a whole one."""
     return result.fault == RESPONSE_CUT and result.result in (traced_calls.PART_USED, traced_calls.ENCRYPTED)
 
 

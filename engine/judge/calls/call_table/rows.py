@@ -63,7 +63,7 @@ def _log(run: Recording) -> CallLog:
 
 
 def periods(run: Recording) -> list[Json]:
-    """Returns the tries whose logs are kept apart, each as a fault that begins and one that follows it."""
+    """Returns the start and end of each isolated try in the form of faults, so that logs are grouped by try."""
     log, found = _log(run), []
     for tried in filter(_has_period, log.tries.values()):
         arrow = log.calls[tried["call"]]["arrow"]
@@ -145,7 +145,7 @@ def _hits_of(service: str, log: CallLog) -> list[Try]:
 
 
 def _with_last_hit(exited: Json, log: CallLog, at: At) -> Json:
-    """Adds when the last try on a call of that service began, before its exit."""
+    """Returns the exit with `hit_at`: when the last fault on a call of that service began before it."""
     starts = (at(tried["began"]) for tried in _hits_of(exited["service"], log))
     return exited | {"hit_at": max((start for start in starts if start <= exited["at"]), default=0.0)}
 
@@ -277,6 +277,6 @@ class _Cell:
 
 
 def _group(log: CallLog, call: Call) -> str:
-    """Names the class by its first call, since ids differ from run to run."""
+    """Returns a name for the call's group that is the same in every run: that of its first call, or ""."""
     first = log.calls.get(call.get("group", -1))
     return entry_of(first["journey"], first["name"], first["number"], "").rstrip() if first else ""

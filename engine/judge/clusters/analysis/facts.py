@@ -65,7 +65,7 @@ def read_cluster(
 
 
 def with_pause(run: Recording, cluster: Cluster | None, met: Result, doubt: str) -> Cluster | None:
-    """Adds the longest pause in writes. `met` tells whether the host may explain it, and `doubt` the same of elections."""
+    """Returns the cluster with its longest pause in writes, and marks what host overload may explain."""
     if cluster and doubt:
         cluster = replace(cluster, elections_in_doubt=bool(cluster.elections), on_busy_host=True)
     if cluster is None or not run.write_pauses:
@@ -88,7 +88,7 @@ def _nodes_of(run: Recording, ops: Samples) -> tuple[str, ...]:
 
 
 def _with_staleness(run: Recording, cluster: Cluster, checks: Sequence[Judgement]) -> Cluster:
-    """Adds how stale reads were, and on which nodes. It checks again: without a limit, none was listed."""
+    """Returns the cluster with how stale reads were, and where. It reruns the checker to list them all."""
     is_measured = any(check.name == "staleness" and check.verdict is not Verdict.UNKNOWN for check in checks)
     if is_measured and run.experiment.workload and run.history:
         checker = build(CHECKERS.get("staleness"), {"spec": run.experiment.workload[1].keeps, "versions": 0})
@@ -144,7 +144,7 @@ def _takeovers(run: Recording, views: Sequence[LeaderView], writes: Samples) -> 
 
 
 def _are_after_crash(run: Recording, lost: Sequence[Op], faults: Sequence[Fault]) -> bool:
-    """Returns whether most lost writes were acknowledged after the last kill, which so can't have lost them.
+    """Returns whether most lost writes came after the last kill. False if a node may have ended otherwise.
 
     Other faults end nodes at unknown times.
     """

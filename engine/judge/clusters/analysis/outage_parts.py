@@ -89,7 +89,7 @@ def _new_leaders(run: Recording, met: Result) -> Iterator[NewLeader]:
 
 
 def _writable_since(run: Recording, node: str, claimed: float) -> float:
-    """Returns a later time than the node's claim if it still failed writes, as while it waits for a replica."""
+    """Returns when a new leader first accepted writes: when it `claimed` the role, unless writes then failed."""
     number = [each.name for each in run.target.nodes].index(node) + 1
     writes = run.side_writes(DIRECT)
     writes = writes[(writes["probe"] == number) & (writes["scheduled"] > run.ns(claimed))]
@@ -100,7 +100,7 @@ def _writable_since(run: Recording, node: str, claimed: float) -> float:
 
 
 def _new_connection_outages(run: Recording, leader: NewLeader) -> list[Span]:
-    """Returns the outages of the clients that connect anew. One goes on while a balancer lets only some through."""
+    """Returns the periods in which new connections failed to write. Failures close together count as one."""
     routed, injected = _routed_writes(run), run.ns(leader.fault.injected_at)
     ops = run.operation_samples
     writes = routed if len(routed) else ops[ops["node"] & (WRITE | KEPT) == WRITE]

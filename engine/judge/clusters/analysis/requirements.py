@@ -53,7 +53,7 @@ def _judge_replicas(run: Recording, cluster: Cluster) -> Iterator[Judgement]:
 def _judge_step_failover(
     run: Recording, cluster: Cluster, step: Sequence[Fault], doubt: str
 ) -> Judgement | None:
-    """Judges a step's failover by its best pulse, or returns None unless it takes the leader away to test one."""
+    """Judges the failover under a step's faults by the best of them. None if the step tests no failover."""
     planned = fault_of(run, step[0])
     if planned is None or not planned.needs_leader() or run.experiment.expect.leader_changes == 0:
         return None
@@ -100,7 +100,7 @@ def _awaits_new_leader(run: Recording, fault: Fault) -> bool:
 
 
 def _is_of_host(run: Recording, fault: Fault) -> bool:
-    """Returns whether the fault hit what shares the leader's host. A failover must do without that."""
+    """Returns whether the fault hit other nodes on the leader's host, which a failover must survive."""
     planned = fault_of(run, fault)
     return bool(planned and blast_radius.most_beside_leader(planned.nodes))
 

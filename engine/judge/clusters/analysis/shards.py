@@ -49,7 +49,7 @@ def read_shards(run: Recording) -> tuple[Shard, ...]:
 
 
 def _identify_leader(run: Recording, leader: str) -> tuple[str, bool | None]:
-    """Returns its name, and whether it had a fault. `leader` is a node of the target, or an address behind its routers."""
+    """Returns the name of a shard's leader, given by name or address, and whether it had a fault, if known."""
     if not leader or any(node.name == leader for node in run.target.nodes):
         return leader, any(leader in victims(run, fault) for fault in run.faults_on())
     stores = [service for service in run.watched if service.kind == run.target.kind]
@@ -89,7 +89,7 @@ def add_shard_losses(operations: Operations, shards: Sequence[Shard]) -> Operati
 
 
 def judge_shards(run: Recording, shards: Sequence[Shard]) -> list[Judgement]:
-    """No checker sees these writes, so a loss fails the run here unless the experiment has a limit for it."""
+    """Fails the run if a shard lost writes, which no checker sees, unless a limit on losses judges that."""
     if run.experiment.limits.limits_loss or not (lost := sum(each.lost or 0 for each in shards)):
         return []
     losing = text.count(sum(bool(each.lost) for each in shards), "shard")

@@ -63,7 +63,7 @@ def from_events(result: Result, intervals: Sequence[Interval]) -> WorkloadTimeli
 def _flow(
     state: str, intervals: Sequence[Interval], good: Sequence[int], injected: float
 ) -> Iterator[Period]:
-    """Yields the periods with and without successes. An interval with one counts whole, so pauses are minimums."""
+    """Yields the periods with and without successes. Pauses are lower bounds, as only intervals are known."""
     if not any(good):
         return
     edges = np.array([(interval["t"], interval["t"] + interval["width"]) for interval in intervals])

@@ -29,7 +29,7 @@ def with_pauses(state: str, pauses: Iterable[tuple[float, float]], end: float) -
 def bursts(
     state: str, times: Seconds, end: float, nodes: Integers | None = None, names: Sequence[str | None] = ()
 ) -> Iterator[Period]:
-    """Joins operations that follow each other closely. `nodes` has the index in `names` of each one's node."""
+    """Yields a period for each series of operations close in time. `nodes` has each one's index in `names`."""
     if not len(times):
         return
     times = times.clip(0, end)
@@ -42,7 +42,7 @@ def bursts(
 
 
 def sample(outcome: str, at: Seconds, latency: Seconds, end: float) -> WriteSample:
-    """Returns the writes to draw: of many, an even share and each moment's slowest, so no peak disappears."""
+    """Returns at most MAX_DOTS writes to draw, evenly spread, and always with each moment's slowest."""
     at, rows = at.clip(0, end), np.arange(len(at))
     if len(rows) > MAX_DOTS:
         slowest_first = np.argsort(-latency)

@@ -48,7 +48,7 @@ def rate_limited_lanes(
     first_fault: int,
     throttled: Sequence[tuple[int, int]] = (),
 ) -> Iterator[Lane]:
-    """Yields the lanes in which a rate limiter may have rejected requests after `since` (monotonic ns).
+    """Yields the journeys and health checks that a rate limiter may have rejected after `since` (monotonic ns).
 
     In the `throttled` periods, the application may only pass on the rejections of a fault.
     """
@@ -88,7 +88,7 @@ def _health_checks(experiment: Experiment, directory: Path) -> Iterator[Samples]
 
 
 def _streak_starts(sent: Samples, rejected: NDArray[np.bool_]) -> NDArray[np.intp]:
-    """The positions of the rejections that follow a good answer."""
+    """Returns the positions of the rejections that follow a good answer."""
     return np.flatnonzero(rejected[1:] & (sent["status"][:-1] == Status.OK)) + 1
 
 
@@ -114,7 +114,7 @@ def _overloading_rate(run: Recording) -> float | None:
 
 
 def _refused_login(run: Recording) -> str:
-    """The error of a journey whose last passes fail for no other reason than a refused login."""
+    """Returns the error of a journey whose last passes failed only because the login was refused, or ""."""
     lanes = _all_lanes(run.experiment, run.directory)  # those of the journeys come first
     for journey, (_, sent, errors, _) in zip(run.experiment.journeys, lanes, strict=False):
         failed = [one for one in sent[-LAST_PASSES:] if one["status"] != Status.OK]
@@ -142,7 +142,7 @@ def _is_throttling(fault: Fault) -> bool:
 
 
 def measure_own_load(run: Recording) -> OwnLoad | None:
-    """Returns how the application bore the run's own requests, or None without `pace`."""
+    """Returns signs that the run's own requests overloaded the application, or None without `pace`."""
     experiment, start = run.experiment, state.read(run.directory / recorded.START) or {}
     if experiment.pace is None:
         return None

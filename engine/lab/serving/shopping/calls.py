@@ -22,7 +22,7 @@ _http = httpx.Client(
 
 
 def charge(ref: str, amount: int) -> None:
-    """Tries twice. Raises ConnectionError."""
+    """Charges an order at the payment provider, with one retry. Raises ConnectionError."""
     try:
         return _send_charge(ref, amount)
     except httpx.HTTPError:
@@ -42,7 +42,7 @@ def _post_charge(ref: str, amount: int) -> None:
 
 
 def _post_charge_with_key(ref: str, amount: int) -> None:
-    """The key tells the provider that both attempts are one charge."""
+    """Posts a charge with an idempotency key, so that the provider counts both attempts as one."""
     url = f"{os.environ['PAYMENTS']}/charges"
     body = {"ref": ref, "amount": amount}
     response = _http.post(url, json=body, headers={"Idempotency-Key": ref}, timeout=TIMEOUT)
@@ -61,7 +61,7 @@ def _get_recommendations() -> list[Any]:
 
 
 def _recommendations_if_any() -> list[Any]:
-    """Empty where the service fails, since the page works without them."""
+    """Returns the recommendations, or [] if that service fails, since the page works without them."""
     try:
         return _get_recommendations()
     except ConnectionError:

@@ -22,7 +22,7 @@ _failed: dict[str, float] = {}  # by dependency: the monotonic time of a failure
 
 
 def answer(method: str, path: str, environ: WSGIEnvironment) -> Answer | None:
-    """None for a page that is not one of these."""
+    """Answers a request for one of the customers' pages, or returns None for any other path."""
     match method, path.strip("/").split("/"):
         case "POST", ["login"]:
             return login(_body(environ))
@@ -46,7 +46,7 @@ def login(given: dict[str, Any]) -> Answer:
 
 
 def order(given: dict[str, Any]) -> Answer:
-    """Stores the order before the charge. It is pending until it has its price. The same `ref` twice is one order."""
+    """Stores, charges and mails an order. It is pending until it has its price, and a repeated `ref` is one order."""
     item, ref = int(given["item"]), str(given["ref"])
     if _RESERVES_STOCK:
         with _track_failure("stock"):
@@ -72,7 +72,7 @@ def show_order(number: int) -> Answer:
 
 
 def failing_dependencies() -> list[str]:
-    """The dependencies that the latest orders failed on. The health page learns it without calls of its own."""
+    """Returns the dependencies that recent orders failed on, so that the health page needs no calls of its own."""
     return [name for name, at in _failed.copy().items() if time.monotonic() - at < FAILURE_COUNTS_FOR]
 
 
@@ -95,7 +95,7 @@ def _body(environ: WSGIEnvironment) -> dict[str, Any]:
 
 
 def _token() -> str:
-    """The same in all processes of the API."""
+    """Returns the customer's login token, which is the same in all processes of the API."""
     return hmac.new(os.environ["CUSTOMER_PASSWORD"].encode(), USER.encode(), "sha256").hexdigest()
 
 

@@ -33,7 +33,7 @@ def _push(ref: str) -> None:
 
 
 def _push_and_confirm(ref: str) -> None:
-    """Returns when a replica has the job too, so that a failover keeps it. Raises RedisError."""
+    """Queues a mail and waits until a replica has it too, so that a failover keeps it. Raises RedisError."""
     commands = client("api").pipeline(transaction=False)
     commands.lpush(WAITING, ref)
     commands.wait(1, int(TIMEOUT * 500))  # milliseconds: half of the socket's timeout

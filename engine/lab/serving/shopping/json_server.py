@@ -29,7 +29,7 @@ class _Server(ThreadingTCPServer):
     request_queue_size = 256
 
     def handle_error(self, request: object, client_address: object) -> None:
-        """A caller that hangs up is no error."""
+        """Ignores errors, since a caller that hangs up is normal."""
 
 
 def serve(handler: type[Handler], host: str, port: str, tls: ssl.SSLContext | None = None) -> None:

@@ -18,7 +18,7 @@ _clerk = ThreadPoolExecutor(1)
 
 
 def reserve(item: int) -> None:
-    """Raises ConnectionError."""
+    """Reserves an item through the single stock thread, with retries. Raises ConnectionError if that stays busy."""
     for _ in range(ATTEMPTS):
         if _places.acquire(timeout=WAIT):
             with suppress(TimeoutError):

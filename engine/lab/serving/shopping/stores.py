@@ -66,7 +66,7 @@ def _query(statement: LiteralString, values: Sequence[object] = ()) -> list[Any]
 
 
 def _query_pool(statement: LiteralString, values: Sequence[object] = ()) -> list[Any]:
-    """The rows of a statement that is safe to repeat. Where a pooled connection fails, it runs again on a new one.
+    """Runs a repeatable statement on a pooled connection and returns its rows. It retries once on a new connection.
 
     The pool is bounded: a connection for each waiting request would keep a database down that has just come back.
     """
@@ -109,7 +109,7 @@ def products() -> list[Any]:
 
 
 def _ask_cache(command: Callable[[], Any]) -> Any:
-    """None where the cache fails. It is then left alone for a moment, since each attempt to connect costs time."""
+    """Runs a cache command. On a failure it returns None and skips the cache briefly, since connecting is slow."""
     if time.monotonic() - _failed["cache"] < CACHE_PAUSE:
         return None
     try:

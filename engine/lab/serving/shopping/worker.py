@@ -32,7 +32,7 @@ def _pop(queue: redis.Redis) -> str | None:
 
 
 def _reserve(queue: redis.Redis) -> str | None:
-    """The job stays in Redis until it is done, so that a crash can't lose it."""
+    """Takes the next job, but keeps it in Redis until it is done, so that a crash can't lose it."""
     moved = queue.blmove(jobs.WAITING, TAKEN, BLOCK, "RIGHT", "LEFT")
     return None if moved is None else str(moved)
 
@@ -49,7 +49,7 @@ def send(queue: redis.Redis, ref: str) -> None:
 
 
 def work(queue: redis.Redis, senders: ThreadPoolExecutor) -> NoReturn:
-    """Begins with the jobs that a crash or a lost connection has left."""
+    """Requeues the jobs that a crash or a lost connection has left, and then sends mails until it is stopped."""
     while queue.lmove(TAKEN, jobs.WAITING, "LEFT", "RIGHT"):
         pass
     while not _stopping.is_set():

@@ -29,7 +29,7 @@ class RequestStage(QueueStage):
         return True
 
     def start(self, before: Stage | None) -> None:
-        """Resets an HTTP/2 connection that cannot be parsed: its client comes back, and its requests are hit then."""
+        """Resets an HTTP/2 connection whose start the proxy missed, so that the client reconnects and can be hit."""
         if self.flow.connection.unparsed:
             self.flow.loop.soon(self.flow.connection.abort)
 

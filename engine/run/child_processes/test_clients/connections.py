@@ -53,9 +53,9 @@ class ApplicationClients:
             self._access = moved.with_own_client() if self._replaced else moved
 
     def use_own_client(self, error: str) -> bool:
-        """Gives up a library that can't write, as where this host can't reach what the nodes announce.
+        """Replaces a library that can't write with chaosboard's own client. Returns False if that is in use already.
 
-        Returns False if chaosboard's own client has failed already.
+        A library fails, for example, if this host can't reach the addresses that the nodes announce.
         """
         own = self.access.with_own_client()
         if own.words == self.access.words:

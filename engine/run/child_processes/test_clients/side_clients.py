@@ -52,7 +52,7 @@ class SideClients:
             self._tasks += [asyncio.create_task(self._keep_writing(ON_URL, on_url, None))] if on_url else []
 
     def start_connecting(self, connect: Callable[[], Session], timeout: float) -> None:
-        """Starts the client ROUTED. It must be called after `start`."""
+        """Starts the client that opens a new connection for each write. Call it after `start`."""
         if self._tasks:
             self._tasks.append(asyncio.create_task(self._connect_often(connect, timeout)))
 

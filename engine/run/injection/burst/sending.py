@@ -30,7 +30,7 @@ class Backlog:
         self.is_in_progress = False
 
     def note(self, acknowledged: set[int], listed: set[int]) -> None:
-        """Updates which jobs wait. A worker that finished only some is at work, and one that finished none may sleep."""
+        """Updates which jobs wait. Work counts as in progress if some waiting jobs finished, but not all."""
         if self.waiting & listed:
             self.is_in_progress = bool(self.waiting - listed)
         self.waiting, self.done = acknowledged - listed, acknowledged & listed

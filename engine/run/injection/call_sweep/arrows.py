@@ -70,7 +70,7 @@ class Arrow:
         ]
 
     async def why_not_traced(self) -> str:
-        """Returns a sentence if another host takes no orders, as with an older chaosboard."""
+        """Returns why the caller's remote host can't trace calls, such as an older chaosboard there, or ""."""
         try:
             await asyncio.gather(*(self._relay.ask(id, {}) for id in self._remote if self._relay))
         except EngineError as error:
@@ -79,7 +79,7 @@ class Arrow:
         return ""
 
     async def aim(self, aim: Aim | None, mark: str = "") -> None:
-        """Tells the proxies which call to fail next, or none, and by which mark to know the pass."""
+        """Tells the proxies which call to fail next, if any. `mark` is the test ID that identifies the pass."""
         await self._send_order({"aim": aim, "mark": mark, "trace_id": mark and trails.trace_id_of(mark)})
 
     async def since(self, time: int) -> list[Exchange]:

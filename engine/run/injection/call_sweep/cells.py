@@ -32,7 +32,7 @@ class Cell(NamedTuple):
         return self.entry in self.traced.arrow.last
 
     def signs(self, tried: Try) -> set[tuple[object, ...]]:
-        """Returns the signs that make a try worth repeating. A dropped connection or failing passes may be a crash."""
+        """Returns the problems that this try showed. A dropped connection or an outage counts as a possible crash."""
         arrow = self.traced.arrow
         found = checks.problems(
             tried, self.traced.call, is_optional=arrow.spec["is_optional"], is_final=False
@@ -73,10 +73,10 @@ def _statuses(traced: Traced, fault: str) -> tuple[int, ...]:
 
 
 def order_cells(journeys: Sequence[Sequence[Traced]]) -> tuple[list[Cell], list[Cell]]:
-    """Returns one fault for each class that has had none, and the other faults. Journeys take turns.
+    """Returns the faults to try in two lists: one fault for each untried class of calls, and then the rest.
 
-    Of the others, those on the same calls come first. What an arrow wants last comes last in both lists,
-    and what it avoids is in neither.
+    Journeys take turns. In the second list, faults on the calls of the first list come first. An arrow's `last` entries
+    come last in both lists, and its `avoided` ones are in neither.
     """
     cells = sorted(
         (cell for row in zip_longest(*map(list_cells, journeys)) for cell in row if cell), key=_rank

@@ -53,8 +53,9 @@ class Conductor:
     def perform(
         self, injector: Injector, journeys: JourneyProcess, idle: Idle, tick: Callable[[], None]
     ) -> None:
-        """Pauses the usual load, injects the faults, has each call tried, and rolls back. Each fault resets the open
-        connections, so they begin in turn, which shows the reset that does harm.
+        """Pauses the usual load, injects the faults, has each call tried, and rolls back.
+
+        Each fault resets open connections, so the faults begin in turn to show which reset does harm.
         """
         began = now_ns()
 

@@ -20,9 +20,7 @@ _ASKS = re.compile(
 
 
 def note_earlier_writes(calls: Sequence[Traced]) -> None:
-    """Gives each call of one journey the writes that came before it. A journey whose effect requires another gets none,
-    since that shows more.
-    """
+    """Notes on each call of a journey the writes before it, unless a data check with `requires` covers that."""
     for traced in calls:
         if traced.visitor and not any(
             effect.state.get("requires") for effect in traced.visitor.track.effects
@@ -56,9 +54,7 @@ class LeftWrites:
         self._undone: dict[tuple[int, int], bool] = {}  # by the ids of a write and a failed call
 
     async def note(self, traced: Traced, tried: Try) -> None:
-        """Notes in a failed try the earlier write that succeeded and was not undone. It skips a write whose own response
-        was lost, since all may have been done then.
-        """
+        """Notes in a failed try an earlier write that was not undone, unless the failed call's own write arrived."""
         has_arrived = tried["fault"] not in (REQUEST_LOST, SERVER_ERROR)
         if not traced.earlier_writes or (has_arrived and traced.call["writes"]):
             return
@@ -74,9 +70,7 @@ class LeftWrites:
                 return
 
     async def _is_undone(self, write: Traced, failed: Traced, since: int) -> bool:
-        """Waits for any unusual write to the same service, which counts as undoing. After one wait in vain, it doesn't
-        wait.
-        """
+        """Waits for an unusual write to the same service, which counts as undoing. It waits in vain only once."""
         id, dependency = (write.call["id"], failed.call["id"]), write.arrow.spec["dependency"]
         arrows = [arrow for arrow in self._arrows if arrow.spec["dependency"] == dependency]
         end = now_ns() + int(checks.UNDO_TIMEOUT * NS) * self._undone.get(id, True)

@@ -82,7 +82,7 @@ class Relay:
                 pool.submit(reply, orjson.loads(line))
 
     def _carry_order(self, id: str, order: Json) -> list[Json]:
-        """Sends an order to the host of an undo record, and returns its calls with times by this host's clock."""
+        """Sends an order to the host of an undo record, and returns its calls with times on this host's clock."""
         if not (record := undo.record_of(self._state, id)):
             return []
         if "since" in order:

@@ -199,9 +199,7 @@ class Sweep:
 
 
 def _leave_out_skipped(traced: Traced) -> bool:
-    """Removes the call's faults that are to be skipped, and returns whether it had any. An entry without a fault stands
-    for all.
-    """
+    """Removes the call's faults that its arrow's `skip` list names. Returns whether it removed any."""
     call, skip = traced.call, traced.arrow.skip
     entries = {cell.fault: cell.entry for cell in cells_of([traced])}
     before = len(call["faults"])

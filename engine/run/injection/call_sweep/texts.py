@@ -64,9 +64,7 @@ def _values_by_place(answer: Response) -> dict[Place, str | bool]:
 
 
 def _walk_values(data: Any, place: Place) -> Iterator[tuple[Place, str | bool]]:
-    """Yields each text and flag with its place, without marks and numbers, which change by themselves. Of a list it takes
-    the first and last entry, where a new one stands.
-    """
+    """Yields each string and boolean with its path, with test IDs and digits masked. Of lists, only both ends."""
     if isinstance(data, bool):
         yield place, data
     elif isinstance(data, str) and data.strip():

@@ -81,7 +81,7 @@ def note_shared(of_journeys: Sequence[Traced], background: Sequence[Traced], idl
 
 
 def trace_background_call(key: Key, exchange: Exchange) -> Traced:
-    """Returns a background call with the faults to try. Only its loop's survival counts, so none is on responses."""
+    """Returns a background call with the faults to try. Response faults are left out: only its loop matters."""
     arrow, name = key
     faults = [REQUEST_LOST, *[SERVER_ERROR] * exchange["refusable"]]
     shown = "Background call" if arrow.spec["hides_names"] or not name else name
@@ -113,9 +113,7 @@ async def trace(visitor: Visitor, arrows: Sequence[Arrow], idle: Idle) -> list[T
 async def _trace_one_pass(
     visitor: Visitor, arrows: Sequence[Arrow], idle: Idle
 ) -> tuple[Visit, list[tuple[Arrow, Exchange]]] | None:
-    """Sends a pass and returns it with its calls, or None if it failed. It reads the effects only afterwards, since an
-    application may make calls to list them.
-    """
+    """Sends a pass, and returns it with its calls, or None if it failed or its effects did not arrive."""
     visit = visitor.new()
     await asyncio.gather(*(arrow.aim(None, visit.mark) for arrow in arrows))
     if not (await visitor.send(visit)).outcome.ok or visit.trail.blame:
@@ -137,7 +135,7 @@ async def _trace_one_pass(
 
 
 def _arrows_that_differ(traces: Sequence[tuple[Visit, list[tuple[Arrow, Exchange]]]]) -> set[Arrow]:
-    """Returns the arrows whose calls differ between passes. A loop may grow, but unnamed calls can only be counted."""
+    """Returns the arrows whose calls differ between passes. Repeats of a named call are no difference."""
     counts = [Counter((arrow, each["name"]) for arrow, each in own) for _, own in traces]
     keys = {key for own in counts for key in own}
     return {key[0] for key in keys if len({min(own[key], 1) if key[1] else own[key] for own in counts}) > 1}
@@ -219,7 +217,7 @@ def _new_call(arrow: Arrow, journey: str, name: str, exchange: Exchange, faults:
 
 
 def _values_of(visitor: Visitor) -> set[str]:
-    """Returns the values that the journey and its user send, since a plain word could pass for part of a name."""
+    """Returns the values that the journey and its user send, so that they can be masked in the calls' names."""
     player = visitor.track.player
     bodies = [(each.json, each.form) for each in visitor.journey.requests]
     return {

@@ -115,8 +115,9 @@ class Trier:
         self._recorder.write("try", tried)
 
     async def _check_cut(self, traced: Traced, tried: Try, visit: Visit, *, is_late: bool) -> None:
-        """Marks a try with a cut response as unverified where needed. A caller that succeeds with a part of a stream, and
-        does not ask again, may have stored that part.
+        """Marks a try with a truncated response as unverified if its effect is unclear.
+
+        For example, a caller that succeeds with a part of a stream may have stored that part.
         """
         assert traced.visitor
         cut, is_repeated = await _wait_for_cut(traced, tried, NEXT_HIT * is_late)
@@ -159,8 +160,7 @@ class Trier:
         tried["is_hit"] = hits > 0
 
     async def _send_again(self, visitor: Visitor, tried: Try, visit: Visit) -> None:
-        """Sends a failed pass again, as its user would, unless an effect lacks one that it requires: a retry would hide
-        that. A stored write keeps its form, whose token may be its key. Others get a new form.
+        """Sends a failed pass again, as its user would, unless that would hide a half-done request.
 
         A write that was stored is sent with the same form, whose token may be its key. Others get a new form.
         """
@@ -243,7 +243,7 @@ class Trier:
 
 
 def _may_cut_the_head(traced: Traced) -> bool:
-    """Returns whether TLS hides where the cut fell. That doesn't matter if the tries only repeat a finding's faults."""
+    """Returns whether TLS hides if the cut fell in the response's headers. A verification ignores that."""
     arrow = traced.arrow
     return (
         traced.call.get("unread") == ENCRYPTED and arrow.spec["may_stream"] and not arrow.state["is_narrowed"]
@@ -262,7 +262,10 @@ def _note_shortened(visitor: Visitor, tried: Try, visit: Visit) -> None:
 
 
 async def _wait_for_cut(traced: Traced, tried: Try, patience: float) -> tuple[str, bool]:
-    """Returns what the cut has met, and whether the caller called again. A worker gets `patience` seconds for that."""
+    """Waits until the response is cut. Returns the kind of cut, and whether the caller repeated the call.
+
+    A worker gets `patience` seconds for that.
+    """
     end = now_ns() + int((patience + cuts.PATIENCE) * NS)
     while True:
         own = [each for each in await traced.arrow.since(tried["began"]) if each["name"] == traced.name]
@@ -289,9 +292,7 @@ def _build_aim(traced: Traced, tried: Try) -> Aim:
 
 
 def _count_effects(visitor: Visitor, tried: Try, visit: Visit) -> None:
-    """Notes in the try which effects are present, missing, repeated or alone. One that finds a pass by an ID can't see a
-    pass that failed before it had the ID.
-    """
+    """Notes in the try which effects are present, missing, repeated, or present without one that they require."""
     journey, track = visitor.journey, visitor.track
     is_done = any(reply and reply["acknowledged"] for reply in (tried["first"], tried["again"]))
     counts = {

@@ -138,7 +138,7 @@ class Visitor:
         return [(i, step, step.answer) for i, step in steps if step.answer and i in self._texts]
 
     def hides_a_problem(self, visit: Visit) -> bool:
-        """Returns whether the pass was answered, and no answer tells the user that anything went wrong."""
+        """Returns whether all answers of the pass look normal, so that the user would notice no problem."""
         answers = self._comparable_answers(visit)
         return (visit.outcome.ok or 0 < visit.status < 300) and all(
             self._shapes[i].looks_usual(answer) and not self._texts[i].have_a_notice(answer)
@@ -188,7 +188,7 @@ class Visitor:
         }
 
     async def read(self, awaited: Sequence[int] = (), *, all_pages: bool = False) -> bool:
-        """Updates `counts`. Returns whether each effect could be read."""
+        """Reads the journey's effects into `counts`. Returns whether all of them could be read."""
         for reader in self.track.readers:
             reader.awaited = [*awaited, *([] if self._first is None else [self._first])]
         try:

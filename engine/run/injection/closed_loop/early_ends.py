@@ -43,7 +43,7 @@ class EarlyEnds:
             self._journeys.close_loop(0)
 
     def begin_recovery(self, windows: Sequence[FaultWindow], at: int) -> None:
-        """Starts a closed loop to end the recovery early, unless the fault waited in vain for its conditions."""
+        """Sends passes back to back to confirm the recovery sooner, unless the fault ran to its time limit."""
         last = max(windows, key=lambda window: window.injected_at or 0, default=None)
         if not (self.is_on and last and self._observers.prober) or _has_reached_limit(last):
             return

@@ -44,7 +44,7 @@ class ClosedLoop:
 
     @property
     def is_sending(self) -> bool:
-        """Returns whether the loop's open pass stands in for one that is due. Overlapping passes would mix their calls."""
+        """Returns whether a pass of the loop is open, so that a scheduled pass is skipped and can't mix with it."""
         return now_ns() < self._slow_at
 
     def note(self, track: Track, began: int, took: int, outcome: Pass) -> None:

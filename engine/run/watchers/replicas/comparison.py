@@ -99,7 +99,7 @@ class Ledger:
         return Difference(missing, f"it {' and '.join(parts)}") if parts else None
 
     def _compare_queues(self, leader: list[Any], replica: list[Any]) -> Difference | None:
-        """Counts only missing messages: a drained queue can't be reread to rule out a late operation."""
+        """Reports only messages that the replica lacks, since a drained queue can't be reread to check extra ones."""
         missing = self._count_acknowledged(None, set(leader).difference(replica))
         return (
             Difference(missing, f"it lacks {count(missing, 'message')} that the leader has")

@@ -86,7 +86,7 @@ class ReplicaCheck:
         self._holders = holders if len(holders) > 1 and self._reads else []
 
     async def _retry(self, attempt: Callable[[], Awaitable[None]], nodes: list[str]) -> bool:
-        """Repeats `attempt` while that may help. Each failure becomes the state of `nodes`."""
+        """Repeats `attempt` while that may help, and returns whether it succeeded. A failure sets the state of `nodes`."""
         began, delay = time.monotonic(), FIRST_RETRY
         failing_since = None
         while True:

@@ -95,7 +95,7 @@ def _summarize_group(group: str, entries: Sequence[Entry]) -> Json:
 
 
 def _find_commit_stops(commits: Sequence[tuple[float, int, int]]) -> Iterator[Json]:
-    """Yields each time in which records waited and none was committed. A reading has a time, the offsets' sum and the lag."""
+    """Yields each period in which records waited and none was committed. `commits` has (time, sum, lag)."""
     stop: Json = {}
     for (before, earlier, _), (at, total, lag) in pairwise(commits):
         if total == earlier and lag:

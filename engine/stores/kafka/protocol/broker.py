@@ -86,7 +86,7 @@ class Metadata(NamedTuple):
     controller: int = -1  # the broker that takes administrative requests; with KRaft, any one
 
     def partitions(self, topic: str) -> list[Partition]:
-        """Raises ServerError where the topic does not exist, or may not be seen."""
+        """Returns the topic's partitions. Raises ServerError if it is missing or hidden from this user."""
         if topic not in self.topics:
             raise ServerError(self.errors.get(topic, UNKNOWN_TOPIC), f"topic {topic}")
         return self.topics[topic]
@@ -198,11 +198,11 @@ class Broker:
 
     @property
     def serves_as_follower(self) -> bool:
-        """Whether consumers may read its replicas, as from Kafka 2.4 on."""
+        """Returns whether the broker serves reads from follower replicas, which needs Kafka 2.4."""
         return self._versions.get(FETCH_API, (0, 0))[1] >= 11
 
     async def ask(self, request: Any) -> Any:
-        """The answer to a request of `aiokafka.protocol`. Raises NotConnected or Lost."""
+        """Sends an `aiokafka.protocol` request once, and returns the answer. Raises NotConnected or Lost."""
         from aiokafka.errors import IncompatibleBrokerVersion
 
         if not self.is_open:

@@ -105,7 +105,7 @@ class Cluster:
         return advertised
 
     async def id_at(self, node: Address) -> int | None:
-        """The id of the broker at this address; None if that can't be found out. No answer names its sender."""
+        """Works out the id of the broker at this address, which no Kafka answer states. None if unknown."""
         async with self.at(node) as broker:
             brokers = (await broker.metadata([])).brokers
             advertised = {split(text): number for number, text in brokers.items()}

@@ -52,9 +52,9 @@ def topics_in(offsets: Committed, topic: str = "") -> list[str]:
 
 
 async def lag(cluster: Cluster, known: Metadata, offsets: Committed, topic: str = "") -> int | None:
-    """The records after a group's offsets, in `topic` or in all where it has an offset; None without any.
+    """Returns how many records a group is behind in `topic` or in all its topics, or None without offsets.
 
-    `known` has these topics. A partition without an offset counts from its first record.
+    `known` must include these topics. A partition without an offset counts from its first record.
     """
     if not (partitions := [each for name in topics_in(offsets, topic) for each in known.partitions(name)]):
         return None

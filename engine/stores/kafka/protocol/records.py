@@ -34,7 +34,7 @@ def own_topic(run: str, began: int = 0) -> str:
 
 
 def age_of(topic: str) -> float | None:
-    """Seconds since a workload created the topic; None for any other topic."""
+    """Returns the age in seconds of a topic that a workload created, or None for any other topic."""
     own = OWN_TOPIC.fullmatch(topic)
     return time.time() - int(own[1]) if own else None
 
@@ -59,7 +59,7 @@ async def append(
 
 
 async def offsets(leader: Broker, partitions: Sequence[Partition], at: int = LATEST) -> dict[Partition, int]:
-    """The first offset of each from the time `at` (ms) on, or -1. LATEST is the end of what is committed."""
+    """Maps each partition to its first offset from the time `at` (ms) on, or -1. LATEST gives its committed end."""
     from aiokafka.protocol.offset import OffsetRequest
 
     asked = {(partition.topic, partition.number): partition for partition in partitions}
@@ -76,7 +76,7 @@ async def offsets(leader: Broker, partitions: Sequence[Partition], at: int = LAT
 
 
 async def fetch(leader: Broker, partition: Partition, offset: int) -> Fetched:
-    """The next records, without those of aborted transactions. It does not wait for new ones."""
+    """Returns the next records from `offset`, without waiting for new ones. Skips aborted transactions."""
     from aiokafka.consumer.fetcher import PartitionRecords
     from aiokafka.errors import KafkaError
     from aiokafka.protocol.fetch import FetchRequest
@@ -98,7 +98,7 @@ async def fetch(leader: Broker, partition: Partition, offset: int) -> Fetched:
 
 
 async def read(leader: Broker, partition: Partition, start: int, end: int) -> list[Any]:
-    """All records from the offset `start` up to `end`. Raises EndsEarly where the broker has not that many."""
+    """Returns the records from offset `start` up to `end`. Raises EndsEarly if the log ends before that."""
     records = []
     while start < end:
         fetched = await fetch(leader, partition, start)

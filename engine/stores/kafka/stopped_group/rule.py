@@ -46,7 +46,7 @@ class StoppedGroup(Rule):
 
 
 def _has_work_gone_on(observation: Observation) -> bool:
-    """Returns whether the journeys' effects all arrived in time, as they can for a while without a coordinator."""
+    """Returns whether all effects of the journeys arrived in time, so the consumers kept working."""
     effects = [effect for journey in observation.journeys for effect in journey.whole.effects]
     return bool(effects) and not any(
         effect.missing or effect.longest_delay > diagnosis.FAILOVER for effect in effects

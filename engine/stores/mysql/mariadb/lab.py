@@ -68,7 +68,7 @@ class Mariadb(System):
         return {"user": "root", "database": DATABASE}
 
     def _template(self, site: Site) -> Path:
-        """The data directory of an empty server: it takes seconds to make, so it is made once and copied."""
+        """Creates an empty server's data directory for the nodes to copy, since creating one takes seconds."""
         folder = site.fresh("template")
         run(
             MARIADB_INSTALL.get(), *directory_options(folder), "--auth-root-authentication-method=normal",

@@ -84,7 +84,7 @@ class Api:
 
 
 def find_cluster_api(node: Node, peers: Sequence[Node], pids: Sequence[int]) -> Api:
-    """Returns the API of any member that proves to manage this cluster, before it gets a login. Raises Refused."""
+    """Returns a Patroni API with this cluster's system identifier, so no other gets the login. Raises Refused."""
     system, errors = str(PostgresServers(node.connection).cluster(node.own_address)), []
     for url in dict.fromkeys(_candidate_urls(node, peers, pids)):
         try:

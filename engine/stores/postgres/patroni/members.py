@@ -55,7 +55,7 @@ async def list_via_api(url: str, connection: Connection) -> Listing | None:
 async def identity(
     url: str, connection: Connection, addresses: Collection[str], port: int
 ) -> Identity | None:
-    """Returns which member the API belongs to. Before Patroni 3.1, only the API's address shows that."""
+    """Returns which member this API belongs to, or None if it isn't Patroni's. Before 3.1, it goes by address."""
     api = Api(url, connection, PATIENT_TIMEOUT)
     if "patroni" not in (own := await _get_or_empty(api, "/patroni")):
         return None
@@ -77,7 +77,7 @@ async def _read_listing(api: Api, connection: Connection, scope: str) -> Listing
 
 
 async def _api_url(row: Json, connection: Connection) -> str:
-    """Returns the URL of a member's API. With TLS, it has a name that the certificate has, or else it is empty."""
+    """Returns the URL of a member's API. With TLS, that needs a name that fits the certificate, or it is ""."""
     url = urlsplit(row["api_url"])
     address = address_of(url.hostname, url.port or USUAL_PORT)
     if url.scheme == "http":

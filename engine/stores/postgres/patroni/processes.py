@@ -41,7 +41,7 @@ def is_paused(data: Path) -> bool:
 
 
 def process_of(data: Path) -> int:
-    """The pid of the Patroni that is configured for a data directory; 0 where there is none."""
+    """Returns the pid of the Patroni that manages this data directory, or 0."""
     for process, argv in each_with("cmdline"):
         with contextlib.suppress(OSError, psutil.Error):
             if _is_patroni(process, argv) and data.resolve() in _configured_data_directories(process, argv):
@@ -50,7 +50,7 @@ def process_of(data: Path) -> int:
 
 
 def processes_of(pids: Sequence[int]) -> list[int]:
-    """The Patroni of a node with these processes: among them, as in a container, or else that of its server."""
+    """Returns the pids of the node's Patroni: those among `pids`, or else the one that manages its server."""
     found = []
     for pid in pids:
         with contextlib.suppress(OSError, psutil.Error):
@@ -61,7 +61,7 @@ def processes_of(pids: Sequence[int]) -> list[int]:
 
 
 def coordinators(pids: Sequence[int]) -> list[str]:
-    """Where the Patroni of a node reaches etcd, or whichever store holds the leader's lock.
+    """Returns the addresses at which the node's Patroni reaches etcd, or another store of the leader's lock.
 
     Its configuration adds the ports to which it is not connected at the moment.
     """
@@ -113,7 +113,7 @@ def _is_patroni(process: psutil.Process, argv: Sequence[str]) -> bool:
 
 
 def _configured_data_directories(process: psutil.Process, argv: Sequence[str]) -> Iterator[Path]:
-    """The data directories that its environment and its configuration name. Remote hosts have no YAML parser."""
+    """Yields the data directories in a Patroni's configuration. It uses no YAML parser, as remote hosts lack one."""
     cwd, environ = Path(process.cwd()), process.environ()
     if named := environ.get("PATRONI_POSTGRESQL_DATA_DIR"):
         yield (cwd / named).resolve()

@@ -22,7 +22,7 @@ REPLICA_NAME = r"SELECT substring(conninfo FROM 'application_name=''?([^ '']+)')
 
 
 def capture(api: Api, node: Node, peers: Sequence[Node], to: str, back: bool) -> Captured:
-    """Records the leader and the candidate for a switchover from `node`. Raises Refused if Patroni would not."""
+    """Records the leader and the candidate for a switchover. Raises Refused if Patroni would reject it."""
     servers = PostgresServers(node.connection)
     if api.get("/cluster").get("pause"):
         raise Refused("Patroni is paused.", "Run `patronictl resume`.")
@@ -45,7 +45,7 @@ def capture(api: Api, node: Node, peers: Sequence[Node], to: str, back: bool) ->
 
 
 def _member_name(servers: PostgresServers, peers: Sequence[Node], members: dict[str, Json], to: str) -> str:
-    """Patroni's name for the node `to`, which replicates under it. Patroni's own names are accepted too."""
+    """Returns Patroni's member name for the node `to`, or `to` unchanged, which may already be one."""
     peer = next((peer for peer in peers if to in (peer.name, peer.address)), None)
     if peer and (rows := servers.ask(peer.own_address, REPLICA_NAME)) and rows[0][0] in members:
         return str(rows[0][0])
@@ -123,7 +123,7 @@ class PatroniSwitchover(Switchover):
 
 
 def _why_unsettled(members: dict[str, Json], old: str) -> str:
-    """Why the cluster does not have a leader that the former one follows; "" where it has."""
+    """Returns why the cluster has no running leader that the `old` one follows, or "" if it has."""
     if not (leader := _leader(members)) or members[leader]["state"] not in RUNNING:
         return "Patroni has no leader yet"
     own = members.get(old, {})

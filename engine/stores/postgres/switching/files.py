@@ -41,7 +41,7 @@ class Files:
         self._sync()
 
     def move(self, old: str, new: str) -> bool:
-        """Moves from the stage `old` to `new`, durably; False where another process was faster."""
+        """Durably changes the switchover's stage from `old` to `new`. Returns False if another process was first."""
         try:
             os.rename(self._stage(old), self._stage(new))
         except FileNotFoundError:
@@ -62,14 +62,14 @@ class Files:
         self._sync()
 
     def make_primary(self) -> None:
-        """Removes standby.signal where `make_standby` wrote it."""
+        """Removes standby.signal if `make_standby` wrote it, so that the server starts as a primary."""
         with contextlib.suppress(FileNotFoundError):
             if self.signal.read_text() == self._mark:
                 self.signal.unlink()
         self._sync()
 
     def end(self) -> None:
-        """Removes the stages, and our mark from standby.signal, which belongs to the server then."""
+        """Deletes the stage files, and clears chaosboard's mark from standby.signal, which stays."""
         with contextlib.suppress(FileNotFoundError):
             if self.signal.read_text() == self._mark:
                 os.truncate(self.signal, 0)
@@ -99,7 +99,7 @@ class Files:
 
 
 def read_shutdown_position(pg_controldata: str, data: Path) -> str:
-    """The log position of the server's clean shutdown; raises EngineError where it was not clean."""
+    """Returns the WAL position of the server's shutdown. Raises EngineError if that was not clean."""
     environ = {**os.environ, "LC_ALL": "C"}
     try:
         done = subprocess.run([pg_controldata, "-D", str(data)], capture_output=True, text=True, env=environ)

@@ -92,7 +92,7 @@ def attach(captured: Captured) -> None:
 
 
 def _drop_slot(captured: Captured) -> None:
-    """Drops the slot by which the primary kept its log; the name of the slot is our mark."""
+    """Drops the fault's replication slot, which made the primary keep its WAL for the standby."""
     query = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = %s"
     if captured["slot"]:
         Servers.of(captured).ask(captured["primary"], query, captured["slot"])

@@ -36,24 +36,24 @@ class Servers(PostgresServers):
     """Reads and changes the replication of a service's servers."""
 
     def show(self, address: str, *names: str) -> list[str]:
-        """The values of settings, in the order of `names`; "" where the server has no such setting."""
+        """Returns the values of these settings in order, with "" for one that the server lacks."""
         row = self.ask(address, f"SELECT {', '.join(['current_setting(%s, true)'] * len(names))}", *names)[0]
         return [value or "" for value in row]
 
     def is_standby(self, address: str) -> bool | None:
-        """Whether the server is a standby; None where it is not responding."""
+        """Returns whether the server is a standby, or None if it does not answer."""
         try:
             return bool(self.ask(address, "SELECT pg_is_in_recovery()")[0][0])
         except Unreachable:
             return None
 
     def source_of(self, address: str) -> int | None:
-        """The port that a standby streams from now; None where it does not stream."""
+        """Returns the port of the server that this standby streams from, or None if it does not stream."""
         sender = self._sender(address)
         return sender[1] if sender else None
 
     def sender_of(self, address: str) -> str | None:
-        """The address that a standby streams from now; None where it does not stream, or not over TCP."""
+        """Returns the address that this standby streams from, or None unless it streams over TCP."""
         host, port = self._sender(address) or ("/", 0)
         return None if host.startswith("/") else join_address(host, port)
 
@@ -78,7 +78,7 @@ class Servers(PostgresServers):
         return [standby for standby in standbys if self.cluster(standby.address) == self.cluster(address)]
 
     def source_for(self, to: str) -> str:
-        """The primary_conninfo for the old primary to follow `to`: that of `to`, with the address of `to`."""
+        """Returns a primary_conninfo for following the standby `to`: a copy of its own, pointed at itself."""
         from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
         settings = conninfo_to_dict(self.show(to, "primary_conninfo")[0])
@@ -88,7 +88,7 @@ class Servers(PostgresServers):
         return make_conninfo("", **{**settings, "host": host, "port": port})
 
     def settings_too_low(self, address: str, to: str) -> list[str]:
-        """The settings that are too low at `address` for a standby of `to`."""
+        """Returns the settings that are too low at `address` for it to be a standby of `to`."""
         pairs = zip(
             STANDBY_SETTINGS,
             self.show(address, *STANDBY_SETTINGS),
@@ -98,7 +98,7 @@ class Servers(PostgresServers):
         return [name for name, has, needed in pairs if int(has) < int(needed)]
 
     def read_conninfo(self, address: str, data: str) -> str | None:
-        """The primary_conninfo that ALTER SYSTEM has written; None where there is none."""
+        """Returns the primary_conninfo that ALTER SYSTEM has written, or None."""
         rows = self.ask(address, OWN, f"{data}/postgresql.auto.conf")
         return str(rows[-1][0]) if rows else None
 
@@ -113,7 +113,7 @@ class Servers(PostgresServers):
 
 
 def _standby(receiver: int, host: str, sockets: list[Any]) -> Standby | None:
-    """The standby whose WAL receiver is the process `receiver`; None where it listens on no TCP port."""
+    """Returns the standby whose WAL receiver has the pid `receiver`, or None if it has no TCP port."""
     try:
         main = psutil.Process(receiver).ppid()
     except psutil.NoSuchProcess:
@@ -125,7 +125,7 @@ def _standby(receiver: int, host: str, sockets: list[Any]) -> Standby | None:
 
 
 def check_replication_allowed(source: str, to: str, service: Connection) -> None:
-    """Raises Refused where `to` accepts no replication connection by `source`."""
+    """Raises Refused if `to` rejects a replication connection with the conninfo `source`."""
     import psycopg
     from psycopg.conninfo import conninfo_to_dict, make_conninfo
 

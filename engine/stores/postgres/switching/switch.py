@@ -67,16 +67,16 @@ class Switch:
     # Forward
 
     def prepare(self) -> None:
-        """Makes the running primary start as a standby of the new one from now on."""
+        """Configures the running primary so that its next start makes it a standby of the new primary."""
         self.files.begin()
         self.servers.write_conninfo(self.me, reveal_conninfo(self.captured["source"]))
         self.servers.ask(self.me, "CHECKPOINT")  # so that little is left to do while nobody leads
         self.files.make_standby()
 
     def stop(self) -> None:
-        """Shuts the old primary down: its clients are sent away, its log reaches the standby.
+        """Shuts the old primary down, and waits until the standby has replayed all of its WAL.
 
-        Where a healer has taken it back meanwhile, the old primary runs again before EngineError is raised.
+        If a rollback has begun meanwhile, it restarts the old primary and raises EngineError.
         """
         try:
             self._check_not_rolled_back()
@@ -106,7 +106,7 @@ class Switch:
         _wait(lambda: self.servers.ask(self.to, replayed)[0][0], REPLAY_TIMEOUT, why)
 
     def finish(self) -> None:
-        """Finishes the switch-over: from the stage `promoting` on there is no way back."""
+        """Promotes the standby, and restarts the old primary as its follower. This can't be undone."""
         if self.servers.is_standby(self.to) is not False:
             self.servers.ask(self.to, "SELECT pg_promote(true, %s)", PROMOTE_TIMEOUT)
         if self.servers.is_standby(self.to) is not False:
@@ -119,7 +119,7 @@ class Switch:
     # Back
 
     def settle(self) -> None:
-        """Finishes or takes back the switch-over of a process that was killed or gave up."""
+        """Finishes or rolls back a switchover whose process was killed or gave up."""
         if self.files.move(PREPARED, RETURNING) or self.files.stage() == RETURNING:
             self._restore_old_primary()
         elif self.files.stage() == PROMOTING:
@@ -144,7 +144,7 @@ class Switch:
         return standby is False
 
     def _start_until(self, done: Callable[[], object], what: str) -> None:
-        """Starts the old primary where it does not run, until `done`."""
+        """Keeps starting the old primary if it is down, until `done()`. Raises EngineError on timeout."""
 
         def start_and_check() -> object:
             self._control.start(self._node, self.captured["control"])
@@ -164,7 +164,7 @@ class Switch:
     # What is seen
 
     def led(self) -> ReadBack:
-        """Whether exactly one of the two is the primary, and the other streams from it."""
+        """Verifies that exactly one of the two servers is the primary, and that the other streams from it."""
         if stage := self.files.stage():
             return ReadBack(False, f"switchover of {self.name} in progress: {stage}")
         standby = {address: self.servers.is_standby(address) for address in (self.me, self.to)}
