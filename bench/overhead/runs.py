@@ -3,7 +3,8 @@
 A dashboard performs the demo's etcd experiment. The start lasts from the request until the fault is active, without the
 baseline. Processor time counts all processes of the dashboard until the report has been served, but not those of etcd.
 The long run repeats a recorded pause under a journey for 20 minutes. A new process analyzes it, also with the gaps of a busy
-host. The peer is another version of chaosboard, on the same libraries. The two take turns, and the figures are medians.
+host, and the dashboard exports its full PDF.
+The peer is another version of chaosboard, on the same libraries. The two take turns, and the figures are medians.
 """
 
 import argparse
@@ -38,6 +39,18 @@ began = time.process_time()
 result = judge(pathlib.Path(sys.argv[1]))
 result.to_dict()
 print(time.process_time() - began, result.verdict.value, result.headline)
+"""
+STORE = """
+import json, pathlib, shutil, sys, django
+django.setup()
+from apps.runs.models import Event, Run
+from engine.judge import judge
+run = Run.objects.get(pk=sys.argv[1])
+shutil.copytree(sys.argv[2], run.directory, dirs_exist_ok=True)
+run.events.all().delete()
+events = map(json.loads, (run.directory / "events.jsonl").read_bytes().splitlines())
+Event.objects.bulk_create(Event(run=run, n=e["n"], at=e["at"], kind=e["kind"], data=e["data"]) for e in events)
+Run.objects.filter(pk=run.pk).update(result=judge(run.directory).to_dict())
 """
 
 
@@ -87,6 +100,22 @@ def measure_analysis(root: Path, directory: Path) -> Figure:
     return Figure(float(seconds), "s", verdict)
 
 
+def store_long_run(root: Path, board: Board, run: str, directory: Path) -> None:
+    """Replaces the files, the events and the result of a run with those of the recording in `directory`."""
+    environ = os.environ | {
+        "CHAOSBOARD_STATE": str(board.state),
+        "DJANGO_SETTINGS_MODULE": "chaosboard.settings",
+    }
+    subprocess.run([sys.executable, "-c", STORE, run, directory], cwd=root, env=environ, check=True)
+
+
+def measure_pdf(board: Board, run: str) -> Figure:
+    before = spent(board)
+    pdf = board.client.get(f"/runs/{run}/report/pdf-full").raise_for_status().content
+    assert pdf.startswith(b"%PDF"), pdf[:200]
+    return Figure((spent(board) - before).total(), "s", f"{len(pdf) / 1000:.0f} kB")
+
+
 def measure(roots: dict[str, Path], folder: Path, rounds: int) -> dict[str, dict[str, list[Figure]]]:
     """Returns the figures of all rounds, by their name and by version. The first version records the long run."""
     figures: dict[str, dict[str, list[Figure]]] = defaultdict(lambda: defaultdict(list))
@@ -100,14 +129,17 @@ def measure(roots: dict[str, Path], folder: Path, rounds: int) -> dict[str, dict
         for who, board in boards.items():
             board.api("POST", "services", etcd.documents()[0])
             experiments[who] = board.api("POST", "experiments", yaml.safe_load(EXPERIMENT.read_bytes()))["id"]
-        short_runs = [record_short_run(board) for board in boards.values()]  # they also warm each board up
-        _long_run.lengthen(short_runs[0], quiet)
+        short_runs = {who: record_short_run(board) for who, board in boards.items()}  # also as a warm-up
+        _long_run.lengthen(next(iter(short_runs.values())), quiet)
+        for who, root in roots.items():
+            store_long_run(root, boards[who], short_runs[who].name, quiet)
         _long_run.add_gaps(quiet, busy)
         for _ in range(rounds):
             for who, root in roots.items():
                 measured = measure_run(boards[who], experiments[who])
                 measured["analysis of a long run"] = measure_analysis(root, quiet)
                 measured["the same with gaps"] = measure_analysis(root, busy)
+                measured["its full PDF"] = measure_pdf(boards[who], short_runs[who].name)
                 for name, figure in measured.items():
                     figures[name][who].append(figure)
                     print(f"{who}, {name}: {figure}; {figure.detail}", flush=True)
