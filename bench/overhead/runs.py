@@ -110,10 +110,12 @@ def store_long_run(root: Path, board: Board, run: str, directory: Path) -> None:
 
 
 def measure_pdf(board: Board, run: str) -> Figure:
-    before = spent(board)
+    """Subtracts totals, since the time of a renderer that has ended moves to the part that started it."""
+    before, asked = spent(board).total(), time.monotonic()
     pdf = board.client.get(f"/runs/{run}/report/pdf-full").raise_for_status().content
     assert pdf.startswith(b"%PDF"), pdf[:200]
-    return Figure((spent(board) - before).total(), "s", f"{len(pdf) / 1000:.0f} kB")
+    detail = f"{len(pdf) / 1000:.0f} kB after {time.monotonic() - asked:.1f} s"
+    return Figure(spent(board).total() - before, "s", detail)
 
 
 def measure(roots: dict[str, Path], folder: Path, rounds: int) -> dict[str, dict[str, list[Figure]]]:
@@ -139,10 +141,13 @@ def measure(roots: dict[str, Path], folder: Path, rounds: int) -> dict[str, dict
                 measured = measure_run(boards[who], experiments[who])
                 measured["analysis of a long run"] = measure_analysis(root, quiet)
                 measured["the same with gaps"] = measure_analysis(root, busy)
-                measured["its full PDF"] = measure_pdf(boards[who], short_runs[who].name)
                 for name, figure in measured.items():
                     figures[name][who].append(figure)
                     print(f"{who}, {name}: {figure}; {figure.detail}", flush=True)
+        for _ in range(rounds):  # last, so that no renderer ends during a run
+            for who, board in boards.items():
+                figures["its full PDF"][who].append(figure := measure_pdf(board, short_runs[who].name))
+                print(f"{who}, its full PDF: {figure}; {figure.detail}", flush=True)
     return figures
 
 
