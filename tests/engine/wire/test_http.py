@@ -172,15 +172,16 @@ async def test_the_connection_of_an_abandoned_request_drains_and_then_serves_the
     async def handler(reader: Reader, writer: Writer) -> None:
         met.append(writer)
         head = await request(reader)
+        abandoned.cancel()
         await may_answer.wait()
         writer.write(answer(head.split()[1]))
         await echo(reader, writer)
 
     async with serving(handler) as port:
         pool = Http("127.0.0.1", port, connections=1)
-        with pytest.raises(TimeoutError):
-            async with asyncio.timeout(0.05):
-                await pool.request("GET", "/abandoned")
+        abandoned = asyncio.create_task(pool.request("GET", "/abandoned"))
+        with pytest.raises(asyncio.CancelledError):
+            await abandoned
         waiting = [asyncio.create_task(pool.request("GET", f"/{i}")) for i in range(3)]
         done = []
         for task in waiting:
