@@ -11,6 +11,7 @@ from engine.host.network import ports
 from engine.target import Node
 
 pytestmark = pytest.mark.slow
+# The server sleeps until the test kills it. Its threads have a lower priority, so that the main thread ends first.
 SERVER = """
 import os, threading, time
 
